@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
 import path from "node:path";
 import { build } from "esbuild";
 import { buildCommonJs } from "./common-js.mjs";
-import { licensesOf } from "./licenses.mjs";
+import { COPIED_TYPES, licensesOf } from "./licenses.mjs";
 import { loadOnDemand, TRACED_FILE, tracedText } from "./load-on-demand.mjs";
 import { sbomOf } from "./sbom.mjs";
 
@@ -120,7 +120,7 @@ export async function bundle(root) {
   ]);
   await buildExamples(dist, root);
   const sources = [published, ...others].flatMap(({ metafile }) => Object.keys(metafile.inputs));
-  writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, sources));
+  writeFileSync(path.join(dist, "lib/LICENSES.txt"), licensesOf(root, [...sources, COPIED_TYPES]));
   writeFileSync(path.join(dist, "lib/bom.cdx.json"), sbomOf(root, sources));
   for (const [file, name] of Object.entries(PROGRAMS)) {
     const target = path.join(dist, file);

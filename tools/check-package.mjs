@@ -35,6 +35,9 @@ for (const file of files) {
 const read = (file) => readFileSync(path.join(root, file), "utf8");
 problems.push(...brokenLinks(files, read), ...exampleErrors(root, files, read));
 
+if (!read("dist/types/pkg/storage/sqlite/better-sqlite3.d.cts").includes("Copyright (c)"))
+  problems.push("the copy of @types/better-sqlite3 lacks its copyright notice");
+
 problems.push(...staleApiPages(root).map((file) => `${file} is out of date: run npm run api`));
 
 /** The files of one `exports` entry, under all its conditions. */

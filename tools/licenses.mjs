@@ -1,4 +1,4 @@
-// Collects the licence terms of the packages that are bundled into `dist/lib`.
+// Collects the licence terms of the packages that are bundled into `dist/lib` or copied.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 
@@ -8,6 +8,9 @@ const SUPPLIED = "tools/licenses";
 const TERMS_CHARACTERS_MIN = 400;
 /** Longer terms, such as the Apache License, are printed once. */
 const REPEATED_CHARACTERS_MAX = 5_000;
+
+/** Users have better-sqlite3 but not its type package, so these declarations are published too. */
+export const COPIED_TYPES = "node_modules/@types/better-sqlite3/index.d.ts";
 
 /**
  * @param {string} root - of the checkout
@@ -34,6 +37,11 @@ export function licensesOf(root, sources) {
     return `${name} ${version} (${license})\n\n${isRepeated ? `The same terms as ${same}, above.` : terms}\n`;
   });
   return texts.join(`\n${"-".repeat(80)}\n`);
+}
+
+/** @param {string} root - of the checkout @returns {string} `COPIED_TYPES` below its notice */
+export function copiedTypesWithNotice(root) {
+  return `/*\n${licensesOf(root, [COPIED_TYPES])}*/\n${read(root, COPIED_TYPES)}\n`;
 }
 
 /** The folders of the packages that the bundled files belong to. */

@@ -76,6 +76,24 @@ it("the CycloneDX list names every package in the published bundles", () => {
   expect(read("LICENSES.txt")).toContain("Jean-loup Gailly and Mark Adler");
 });
 
+it("the copy of @types/better-sqlite3 is published with its notice", async () => {
+  const original = (file: string) =>
+    readFileSync(path.join(ROOT, "node_modules/@types/better-sqlite3", file), "utf8").trim();
+  const copy = (await tool("licenses")).copiedTypesWithNotice(ROOT);
+  expect(copy).toContain(`${original("LICENSE")}\n*/\n${original("index.d.ts")}`);
+  expect(readFileSync(path.join(ROOT, "dist/lib/LICENSES.txt"), "utf8")).toMatch(
+    /^@types\/better-sqlite3 \S+ \(MIT\)\n\n.*MIT License/m,
+  );
+});
+
+it("the hosted workflow allows programs on its tmpfs before it runs the check", () => {
+  const [workflow] = parseAllDocuments(
+    readFileSync(path.join(ROOT, ".github/workflows/ci.yml"), "utf8"),
+  );
+  const commands = workflow.toJS().jobs.check.steps.flatMap(({ run }) => run ?? []);
+  expect(commands.join("\n")).toMatch(/^mount -o remount,exec \/dev\/shm$.*^\.ci\/run /ms);
+});
+
 it("the secrets of the deployment examples reach neither git nor the image", () => {
   for (const file of [".gitignore", "examples/deploy/Dockerfile.dockerignore"]) {
     const lines = readFileSync(path.join(ROOT, file), "utf8").split("\n");
@@ -137,7 +155,7 @@ it("reports links and hints whose target is not packaged", async () => {
 });
 
 describe("a test with a missing prerequisite", () => {
-  async function run(required: string) {
+  async function run(required: string, tck: string | null = folder) {
     const prerequisites = JSON.stringify(path.join(ROOT, "test/harness/prerequisites.ts"));
     write({
       "a.test.js": `import { requires, skipUnless } from ${prerequisites};
@@ -146,13 +164,18 @@ describe("a test with a missing prerequisite", () => {
     });
     const vitest = (await tool("programs")).toolScript(ROOT, "vitest");
     const reporter = `--reporter=${path.join(ROOT, "tools/summary-reporter.mjs")}`;
-    const env = { ...process.env, TCK_DIR: folder, TEST_REQUIRE: required, TEST_SKIPS: "" };
+    const env = {
+      ...process.env,
+      TCK_DIR: tck ?? undefined,
+      TEST_REQUIRE: required,
+      TEST_SKIPS: "",
+    };
     const args = [vitest, "run", "--globals", "--reporter=dot", reporter];
     return spawnSync(process.execPath, args, { cwd: folder, env, encoding: "utf8" });
   }
 
   it("is skipped and listed with its reason", async () => {
-    const { status, stdout } = await run("all -tck");
+    const { status, stdout } = await run("all -tck", null);
     expect(status).toBe(0);
     expect(stdout).toMatch(
       /Skipped tests: 3\n {2}needs the openCypher TCK .*\n {4}a.test.js \(3\)\n$/,

@@ -2,7 +2,6 @@
 // usage: node tools/run.mjs COMMAND [arguments]
 import { spawnSync } from "node:child_process";
 import {
-  copyFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -16,6 +15,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
 import { CHECK_STEPS, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
+import { copiedTypesWithNotice } from "./licenses.mjs";
 import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
@@ -103,13 +103,11 @@ async function build() {
 /** Emits the type declarations of the published entry points. Only packaging needs them. */
 function buildTypes() {
   runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json", "--noCheck"]);
-  // Users have better-sqlite3 but not its type package, so its declarations are shipped too.
   const folder = at("dist/types/pkg/storage/sqlite");
   const user = path.join(folder, "connection.d.ts");
   const text = readFileSync(user, "utf8");
   writeFileSync(user, text.replace('"better-sqlite3"', '"./better-sqlite3.cjs"'));
-  const types = at("node_modules/@types/better-sqlite3/index.d.ts");
-  copyFileSync(types, path.join(folder, "better-sqlite3.d.cts"));
+  writeFileSync(path.join(folder, "better-sqlite3.d.cts"), copiedTypesWithNotice(root));
   // The CommonJS entry point needs its own copy of the declarations.
   const testing = ["index", "start-test-server", "test-server", "simulate", "simulation"];
   for (const name of [...testing, "../../pkg/state-machine/definition"]) {

@@ -52,9 +52,9 @@ export function temporaryCheckout(root, version) {
 
 /** Resolves the paths that test/harness/prerequisites.ts reads relative to the checkout. */
 function externalFiles(root) {
-  const { TCK_DIR = "../shared/tck", CHINOOK_FILE } = process.env;
+  const { TCK_DIR, CHINOOK_FILE } = process.env;
   return {
-    TCK_DIR: path.resolve(root, TCK_DIR),
+    TCK_DIR: TCK_DIR && path.resolve(root, TCK_DIR),
     CHINOOK_FILE: CHINOOK_FILE && path.resolve(root, CHINOOK_FILE),
   };
 }

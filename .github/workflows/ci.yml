@@ -39,6 +39,8 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
+      # Docker mounts it with noexec, and the tests run programs from their data directories.
+      - run: mount -o remount,exec /dev/shm
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

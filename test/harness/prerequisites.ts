@@ -15,7 +15,7 @@ import { postgresProgram } from "./peers/postgres-process.js";
 import { RELEASES } from "./released-files.js";
 
 /** The openCypher TCK is a third-party suite and is not part of the repository. */
-export const TCK_DIRECTORY = process.env.TCK_DIR ?? path.resolve(ROOT, "../shared/tck");
+export const TCK_DIRECTORY = process.env.TCK_DIR ?? "";
 
 /** Debian installs Python modules for this interpreter only. */
 export const PYTHON = "/usr/bin/python3";
@@ -110,8 +110,9 @@ const PREREQUISITES = {
     isMet: () => existsSync(process.env.CHINOOK_FILE ?? ""),
   },
   tck: {
-    description: `the openCypher TCK in ${TCK_DIRECTORY} (clone the GitHub repository opencypher/openCypher, and set TCK_DIR to its folder tck)`,
-    isMet: () => existsSync(path.join(TCK_DIRECTORY, "features")),
+    description:
+      "the openCypher TCK (clone the GitHub repository opencypher/openCypher, and set TCK_DIR to its folder tck)",
+    isMet: () => TCK_DIRECTORY !== "" && existsSync(path.join(TCK_DIRECTORY, "features")),
   },
 } satisfies Record<string, Prerequisite>;
 

@@ -1,3 +1,10 @@
+/**
+ * Many example values and their expected results are taken from the temporal scenarios of the
+ * openCypher Technology Compatibility Kit (the GitHub repository opencypher/openCypher), which the
+ * openCypher community created. Copyright (c) "Neo4j", Neo4j Sweden AB. Licensed under the Apache
+ * License, Version 2.0. They are rewritten here as calls of the value functions.
+ */
+
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { anyDuration, anyInstant, anyLocalDateTime } from "../../../../test/support/values.js";
