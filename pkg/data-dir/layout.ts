@@ -24,6 +24,8 @@ export const FILES = {
   doctorSnapshot: "doctor.snapshot",
   identity: "node.json",
   lock: "LOCK",
+  /** The files through which other processes of the machine use a running node. */
+  local: "local",
   wal: "wal",
   /** This empty node must not bootstrap a cluster or a pair. */
   rejoining: "rejoining",
@@ -58,6 +60,10 @@ export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): str
 /** The replica of `openSqlite`. */
 export const sqliteFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, STORED_SQLITE.storeFile);
+
+/** The socket of the node behind an application's file. */
+export const localSocket = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, FILES.local, "node.sock");
 
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, FILES.wal);

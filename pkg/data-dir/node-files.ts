@@ -85,6 +85,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       { directory: ".", names: /^(LOCK|graph\.db\.(lock|probe|restoring|snapshot-\d+))\b/ },
       { directory: "sqlite", names: /^temporary-/ },
       "snapshots/snapshot.tmp",
+      FILES.local,
       FILES.startFailure,
       FILES.restoreStage,
       FILES.revertStage,

@@ -69,6 +69,14 @@ export class Adoption {
   /** Throws if another member's decision ends this node's setup. */
   checkRefusal(): void {}
 
+  /**
+   * Runs before a driver opens a handle, which fails if this rejects.
+   * @returns whether the application's file exists
+   */
+  async beforeOpen(_mayCreate: boolean): Promise<boolean> {
+    return false;
+  }
+
   protected async copySource(from: string): Promise<void> {
     const { machine } = this.deps;
     // The file exists as a copy, as uploaded chunks and in its final form. An upload can resume.

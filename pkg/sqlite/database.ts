@@ -186,7 +186,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     const { machine, timers } = this.#deps;
     const permit = new ReaderPermit();
     this.#permit = permit;
-    machine.recallReader = () => permit.recall(timers, onRecall);
+    machine.recallReaders.add(() => permit.recall(timers, onRecall));
     machine.feed.listeners.add(() => this.#publishApplied());
   }
 
@@ -202,6 +202,16 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       const memory = needsMemory ? { permit: permit.memory, lease: lease.memory } : undefined;
       return { memory, lent: lease.lend(clock.monotonicMs()) };
     });
+  }
+
+  /** See `Adoption.beforeOpen`. Call after the setup. */
+  beforeOpen(mayCreate: boolean): Promise<boolean> {
+    return this.#setup.adoption.beforeOpen(mayCreate);
+  }
+
+  /** Whether a read at the default level needs no barrier now. */
+  get readsLocally(): boolean {
+    return this.#isLocal({});
   }
 
   #publishApplied(): void {

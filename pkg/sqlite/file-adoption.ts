@@ -1,4 +1,4 @@
-import { existsSync, statSync } from "node:fs";
+import { existsSync, statSync, writeFileSync } from "node:fs";
 import { ReplicationError } from "../replication/errors.js";
 import { delay } from "../runtime/time.js";
 import { Adoption } from "./adoption.js";
@@ -16,6 +16,8 @@ import { isAdoptable } from "./writer/adopt.js";
  * `from`, that file may be missing on every member, and stays configured for the cluster's lifetime.
  */
 export class FileAdoption extends Adoption {
+  #lastOpen: Promise<unknown> = Promise.resolve();
+
   get #file(): string {
     return this.deps.definition.from as string;
   }
@@ -30,20 +32,67 @@ export class FileAdoption extends Adoption {
   }
 
   override async run(): Promise<void> {
-    const { read } = this.deps;
+    const { read, machine } = this.deps;
     const file = this.#file;
     while (await read(isNew)) await this.#tryToStart();
-    if (this.source !== undefined) await removeDatabase(this.source.copy);
-    if (!hasBytes(file)) return;
-    if (existsSync(markerOf(file))) return this.checkUnchanged(file);
-    const identity = this.source ?? (await this.identify(file));
-    if (await this.differs(identity)) {
-      throw new ReplicationError(
-        "CONFLICT",
-        `${file} was not adopted, because the cluster already has another database: to keep that database, move the file away or create ${markerOf(file)}; to adopt the file, start all members on new data directories`,
-      );
+    if (hasBytes(file) && existsSync(markerOf(file))) await this.checkUnchanged(file);
+    await this.#reconcile();
+    const createOnceFilled = async (): Promise<void> => {
+      if (await read(isAdoptable)) return;
+      machine.feed.listeners.delete(onApplied);
+      createPlaceholder(file);
+    };
+    const onApplied = (): void => void createOnceFilled().catch(() => {});
+    machine.feed.listeners.add(onApplied);
+    await createOnceFilled();
+  }
+
+  override beforeOpen(mayCreate: boolean): Promise<boolean> {
+    const opened = this.#lastOpen.then(async () => {
+      await this.#reconcile();
+      if (mayCreate) createPlaceholder(this.#file);
+      return existsSync(this.#file);
+    });
+    this.#lastOpen = opened.catch(() => {});
+    return opened;
+  }
+
+  /** AF-3: adopts a file that has appeared while the database has no table, such as a template. */
+  async #reconcile(): Promise<void> {
+    const { read, replicator } = this.deps;
+    const file = this.#file;
+    try {
+      if (!hasBytes(file) || existsSync(markerOf(file))) return;
+      const identity = this.source ?? (await this.identify(file));
+      if (identity.isEmpty) return;
+      if (await read(isUnused)) await replicator.read("QUORUM");
+      while (await read(isUnused)) await this.#tryToAdopt();
+      if (await this.differs(identity)) {
+        throw new ReplicationError(
+          "CONFLICT",
+          `${file} was not adopted, because the cluster already has another database: to keep that database, move the file away or create ${markerOf(file)}; to adopt the file, start all members on new data directories`,
+        );
+      }
+      writeMarker(file);
+    } finally {
+      if (this.source !== undefined) await removeDatabase(this.source.copy);
+      this.source = undefined;
     }
-    if (!identity.isEmpty) writeMarker(file);
+  }
+
+  /** The log accepts one upload at a time, and no other file once that one is complete. */
+  async #tryToAdopt(): Promise<void> {
+    const { replicator, timers } = this.deps;
+    checkMarkerWritable(this.#file);
+    if (this.source === undefined) await this.copySource(this.#file);
+    try {
+      if (this.source !== undefined) await this.send(this.source);
+    } catch (error) {
+      const isOvertaken = ["CONFLICT", "OVERLOADED", "COMMIT_UNKNOWN"];
+      if (!(error instanceof ReplicationError && isOvertaken.includes(error.code))) throw error;
+      await delay(timers, SQLITE_LIMITS.retryMs);
+      await replicator.read("QUORUM");
+    }
   }
 
   override checkRefusal(): void {
@@ -84,8 +133,20 @@ export class FileAdoption extends Adoption {
 const STARTED_EMPTY = 0;
 
 function isNew(connection: Connection): boolean {
-  const { adopted, functions } = readMetadata(connection);
-  return adopted === null && !(STARTED_EMPTY in functions) && isAdoptable(connection);
+  return !(STARTED_EMPTY in readMetadata(connection).functions) && isUnused(connection);
+}
+
+function isUnused(connection: Connection): boolean {
+  return readMetadata(connection).adopted === null && isAdoptable(connection);
+}
+
+/** Creates an empty file, as SQLite does. Applications take a missing one for a new installation. */
+function createPlaceholder(file: string): void {
+  try {
+    writeFileSync(file, "", { flag: "wx" });
+  } catch {
+    // The file exists, or its directory is missing or read-only. The node needs neither.
+  }
 }
 
 function hasBytes(file: string): boolean {

@@ -63,8 +63,8 @@ export class SqliteMachine implements StateMachine {
   readonly gatePort: MessagePort;
   /** Readers in other processes, which must close the file before it is replaced or closed. */
   otherReaders: { closeAll(): Promise<void> } | undefined;
-  /** Ends the queries of the application's thread, if that is another one. */
-  recallReader: (() => Promise<void>) | undefined;
+  /** Each ends the queries of the application's other threads or processes. */
+  readonly recallReaders = new Set<() => Promise<void> | void>();
   /** Set by `serveReclaim`, because it needs the running node. */
   reclaimSpace?: () => Promise<ReclaimedSpace>;
   readonly #snapshots: ReplicaSnapshots;
@@ -285,7 +285,7 @@ export class SqliteMachine implements StateMachine {
       await Promise.all([
         this.content.close(),
         this.otherReaders?.closeAll(),
-        this.recallReader?.(),
+        ...[...this.recallReaders].map(async (recall) => recall()),
       ]);
       await this.#snapshots.detach();
       await this.#writer.calls.call("close", []);
@@ -338,7 +338,7 @@ export class SqliteMachine implements StateMachine {
     await Promise.all([
       this.content.interrupt(),
       this.otherReaders?.closeAll(),
-      this.recallReader?.(),
+      ...[...this.recallReaders].map(async (recall) => recall()),
     ]);
     await this.#snapshots.detach();
     send<ToWriter>(this.#port, { kind: "suspended" });

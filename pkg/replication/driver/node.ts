@@ -38,6 +38,7 @@ import { EXPIRE_ACTION, expiredUnsent } from "./expiry.js";
 import { HistoryKeeper } from "./history-keeper.js";
 import { LargeEntries } from "./large-entries.js";
 import { LatencyHistory } from "./latency-history.js";
+import { LeaseMirror } from "./lease-mirror.js";
 import {
   ACTIVATE_BACKUP_ACTION,
   type ArchiveHost,
@@ -139,7 +140,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     isLocallyReadable: () => this.#deps.mode.isLocallyReadable() && !this.#readError(true),
     view: () => this.#driver.view(),
     applied: () => this.#driver.applier.applied,
+    mirror: (value) => {
+      this.#leaseMirror ??= new LeaseMirror(this.#deps.fileSystem, this.#deps.dataDirectory);
+      this.#leaseMirror.publish(value);
+    },
   });
+  #leaseMirror: LeaseMirror | undefined;
   readonly #deps: NodeDeps<State, I, E>;
   readonly #driver: Driver<State, I, E>;
   readonly #ready: Deferred = deferred();
@@ -870,6 +876,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       async () => {
         this.#finalHealth = this.health();
       },
+      () => this.#leaseMirror?.close(),
       () => stateMachine.close(),
       () => log.close(),
     ]);

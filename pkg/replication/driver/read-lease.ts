@@ -1,6 +1,7 @@
 import type { LogIndex, Position, Term } from "../../base/index.js";
 import type { ReadLevel } from "../replicator.js";
 import type { CoreView } from "./effects.js";
+import { mirroredGrant, NO_GRANT } from "./lease-mirror.js";
 
 /**
  * Duration of a grant. It also bounds how long a loop of reads can run without yielding to the
@@ -23,7 +24,9 @@ const LAST = 2;
 /** The position of the last write that the client has acknowledged. Only the client writes these. */
 const ACKNOWLEDGED_INDEX = 3;
 const ACKNOWLEDGED_TERM = 4;
-const MEMORY_BYTES = 5 * BigInt64Array.BYTES_PER_ELEMENT;
+/** 1 once the client has readers in other processes. */
+const NEEDS_MIRROR = 5;
+const MEMORY_BYTES = 6 * BigInt64Array.BYTES_PER_ELEMENT;
 
 /** Permits reads at `ONE` from the shared memory, and with `isLeader` also at `LEADER`. */
 export interface Grant {
@@ -39,6 +42,8 @@ export interface GrantorDeps {
   isLocallyReadable(): boolean;
   view(): Pick<CoreView, "term" | "commitIndex" | "lastIndex">;
   applied(): Position;
+  /** See `LeaseMirror`. */
+  mirror?(value: number): void;
 }
 
 /** DR-18: lets the node's client pass read barriers without a message between threads. */
@@ -51,6 +56,7 @@ export class ReadLeaseGrantor {
   #hasLentLease = false;
   /** The last position that was published since the last revocation. */
   #applied: Position | undefined;
+  #isMirrored = false;
 
   constructor(deps: GrantorDeps) {
     this.#deps = deps;
@@ -61,6 +67,8 @@ export class ReadLeaseGrantor {
     const isLeader = this.#deps.isReadable(GRANT_MS);
     this.#hasLentLease ||= isLeader;
     this.#checksLeft = CHECKS_MAX;
+    this.#isMirrored ||= Atomics.load(this.memory, NEEDS_MIRROR) === 1n;
+    if (this.#isMirrored) this.#mirror();
     const { term } = this.#applied as Position;
     return { revocations: Atomics.load(this.memory, REVOCATIONS), term, isLeader };
   }
@@ -70,10 +78,16 @@ export class ReadLeaseGrantor {
     if (this.#checksLeft === 0) return;
     const holds = this.#hasLentLease ? this.#deps.isReadable(0) : this.#deps.isLocallyReadable();
     this.#checksLeft = holds && this.#publish() ? this.#checksLeft - 1 : 0;
+    if (this.#isMirrored) this.#mirror();
     if (this.#checksLeft > 0) return;
     Atomics.add(this.memory, REVOCATIONS, 1n);
     this.#hasLentLease = false;
     this.#applied = undefined;
+  }
+
+  #mirror(): void {
+    const isValid = this.#checksLeft > 0 && Atomics.load(this.memory, COMMITTED) >= 0n;
+    this.#deps.mirror?.(isValid ? mirroredGrant(Atomics.load(this.memory, REVOCATIONS)) : NO_GRANT);
   }
 
   /** @returns false if the term has changed, or the state was rolled back */
@@ -126,6 +140,11 @@ export class ReadLease {
 
   lend(nowMs: number): LentGrant | undefined {
     return this.#leader && { grant: this.#leader.grant, leftMs: this.#leader.untilMs - nowMs };
+  }
+
+  /** Makes the node mirror the grants that it gives from now on. */
+  requestMirror(): void {
+    Atomics.store(this.memory, NEEDS_MIRROR, 1n);
   }
 
   get acknowledgedIndex(): bigint {

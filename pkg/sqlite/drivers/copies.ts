@@ -79,6 +79,7 @@ function* openSnapshot(connection: Source): Steps<{ source: Connection; close():
     const close = (): void => void source.close();
     reader.dependents.add(close);
     source.exec("BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1");
+    if (node.file.isReplaced) close();
     return { source, close };
   });
 }

@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/message-of.js";
 import { isDiskRefusal } from "../../replication/driver/disk-conditions.js";
 import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
 import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
@@ -40,6 +41,12 @@ export function cannotOpen(error: unknown): SqliteError {
     "SQLITE_CANTOPEN",
     `unable to open database file: ${withHint(error as Error)}`,
   );
+}
+
+/** @param cause - why the repetition of a write did not settle its outcome */
+export function unknownOutcome(cause: unknown): ReplicationError {
+  const message = `the write may or may not take effect: its node has gone, and no other has its result (${messageOf(cause)})`;
+  return new ReplicationError("COMMIT_UNKNOWN", message);
 }
 
 export function withHint(error: Error): string {

@@ -10,9 +10,15 @@ export const DRIVER_LIMITS = {
   yieldAfterMs: 100,
   /** How often a handle that waits for the setup logs the reason. */
   setupWarningMs: 10_000,
-  /** A blocked thread cannot observe that the node's thread has died, so it sends pings. */
-  pingMs: 10_000,
-  missedPingsMax: 30,
+  /** How long a call waits for a node that is starting, or for the next one after a stop. */
+  connectMs: 30_000,
+  connectPollMs: 50,
+  /** The interval of later attempts, while no call waits. */
+  reconnectPollMs: 1_000,
+  /** How often the node checks that the event loop of a client responds. */
+  probeMs: 1_000,
+  /** How long a process whose launch has ended has between SIGTERM and SIGKILL. */
+  orphanExitMs: 5_000,
   /** Compilations with which the double-quoted strings of one statement are located. */
   quoteProbesMax: 2_000,
 } as const;

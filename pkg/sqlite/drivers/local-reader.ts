@@ -1,7 +1,7 @@
 import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
 import type { SessionState } from "./protocol.js";
-import type { ReplicaFile } from "./replica-file.js";
+import { fileReplaced, type ReplicaFile } from "./replica-file.js";
 
 /** A handle's read-only connection in the application's thread. Use it while the file is held. */
 export class LocalReader {
@@ -29,7 +29,10 @@ export class LocalReader {
     for (const define of this.#definitions.values()) define(connection);
     this.#open = { connection, probe: connection.prepare("SELECT 1 FROM sqlite_schema LIMIT 0") };
     this.#file.connections.add(this.close);
-    return connection;
+    if (!this.#file.isReplaced) return connection;
+    // The connection may have one file with the WAL file of another.
+    this.close();
+    throw fileReplaced();
   }
 
   prepare(sql: string): Statement {

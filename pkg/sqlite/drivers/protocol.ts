@@ -1,9 +1,9 @@
-/** The calls from a driver's handles to the node's thread. */
+/** The calls from a driver's handles to the node. */
 
-import type { Logger } from "../../runtime/index.js";
+import type { ReadLevel } from "../../replication/replicator.js";
 import type { Response } from "../remote/protocol.js";
 import type { ReadPass } from "../remote/reader-permit.js";
-import type { ConnectionResult } from "../session/types.js";
+import type { ConnectionResult, SavedConnection, SavedTransaction } from "../session/types.js";
 import type { SqlParams } from "../values.js";
 
 export interface HandleOptions {
@@ -25,28 +25,56 @@ export interface SessionState {
 export interface SessionResponse extends Response {
   readonly value?: ConnectionResult;
   readonly state: SessionState;
+  /** Only in the response to `executeAs`. */
+  readonly saved?: SavedSession;
+}
+
+/** With this, another node continues a session. */
+export interface SavedSession {
+  readonly connection: SavedConnection;
+  /** That node reports it as lost. */
+  readonly transaction: SavedTransaction | undefined;
+}
+
+/** Identifies the write or the commit that a statement may be. */
+export interface StatementRequest {
+  readonly id: string;
+  /** It was sent to a node that has gone without a response. */
+  readonly isRepeated: boolean;
+}
+
+export interface ReadRule {
+  readonly level: ReadLevel;
+  /** The reads of one synchronous run may share a barrier. */
+  readonly sharesBarriers: boolean;
+}
+
+export interface DriverPass extends ReadPass {
+  readonly rule: ReadRule;
+  /** The node is in another process, and its permit in the `ReadStatus`. */
+  readonly isInFile: boolean;
 }
 
 export interface DriverCalls {
   /** Waits for the node's setup. */
-  open(handle: number, options: HandleOptions): Promise<void>;
+  open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void>;
   execute(handle: number, sql: string, params: SqlParams): Promise<SessionResponse>;
+  /** `execute` for a client that can outlive the node. */
+  executeAs(
+    request: StatementRequest,
+    ...args: Parameters<DriverCalls["execute"]>
+  ): Promise<SessionResponse>;
   describe(handle: number, sql: string): Promise<SessionResponse>;
   close(handle: number): Promise<void>;
-  barrier(needsMemory: boolean, level?: "LEADER"): Promise<ReadPass>;
-  ping(): Promise<void>;
+  barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass>;
+  /** The client's process has listened on a port. */
+  listening(): Promise<void>;
+  /** The response to a probe. */
+  alive(): Promise<void>;
   stop(): Promise<void>;
 }
 
 export type DriverCall = readonly [method: keyof DriverCalls, args: readonly unknown[]];
-export type DriverRequest = readonly [id: number, ...DriverCall];
-
-export type DriverMessage =
-  | ({ readonly kind: "response"; readonly id: number } & Response)
-  | { readonly kind: "log"; readonly line: Parameters<Logger["log"]> }
-  /** The node needs its `ReaderPermit` back. */
-  | { readonly kind: "recall" }
-  | { readonly kind: "exit"; readonly reason: string };
 
 /** A procedure that yields its calls, so that one driver can block on them and the other await them. */
 export type Steps<T> = Generator<DriverCall, T, unknown>;

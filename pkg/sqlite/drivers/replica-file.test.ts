@@ -5,10 +5,11 @@ import { ReplicaFile } from "./replica-file.js";
 /** The file of a follower. `read` returns the number of barriers that it needed. */
 function follower(sharesBarriers: boolean, isBlocking = true) {
   const clock = { nowMs: 1, monotonicMs: () => clock.nowMs, wallMs: () => 0 };
-  const file = new ReplicaFile({ path: "", clock, readLevel: "LEADER", sharesBarriers });
+  const file = new ReplicaFile({ path: "", clock });
   file.isBlocking = isBlocking;
   const permit = new ReaderPermit();
-  const pass = { memory: { permit: permit.memory, lease: new BigInt64Array(5) } };
+  const memory = { permit: permit.memory, lease: new BigInt64Array(6) };
+  const pass = { memory, isInFile: false, rule: { level: "LEADER", sharesBarriers } };
   const read = (ticket?: number, duringBarrier?: () => void): number => {
     let barriers = 0;
     for (const steps = file.enter(ticket); !steps.next(pass).done; barriers += 1) {

@@ -1,37 +1,28 @@
-import { ReadLease } from "../../replication/driver/read-lease.js";
-import type { ReadLevel } from "../../replication/replicator.js";
 import type { Clock } from "../../runtime/index.js";
 import { SqliteError } from "../errors.js";
-import { ReaderPermit } from "../remote/reader-permit.js";
+import { LocalReads, type NodeView } from "../remote/local-reads.js";
 import { DRIVER_LIMITS } from "./limits.js";
-import { call, type Steps } from "./protocol.js";
+import { call, type ReadRule, type Steps } from "./protocol.js";
 
 export interface ReplicaFileDeps {
   readonly path: string;
   readonly clock: Clock;
-  readonly readLevel: ReadLevel;
-  /** The reads of one synchronous run may share a barrier. */
-  readonly sharesBarriers: boolean;
+  /** Opens the view of a node in another process. */
+  readonly openStatus?: () => NodeView;
 }
 
 /**
- * Decides when the application's thread may read the node's file. Barriers are numbered as they are
- * requested. One serves every read that was called before its request, unless this thread has
- * written since.
+ * Passes the barriers of the drivers' reads. They are numbered as they are requested. One serves
+ * every read that was called before its request, unless this thread has written since.
  */
-export class ReplicaFile {
+export class ReplicaFile extends LocalReads {
   readonly path: string;
-  /** Each closes one connection to the file, and removes itself. */
-  readonly connections = new Set<() => void>();
   /** Set while the thread waits for its calls, so that a barrier lies within one synchronous run. */
   isBlocking = false;
   readonly #deps: ReplicaFileDeps;
-  #shared: { readonly permit: ReaderPermit; readonly lease: ReadLease } | undefined;
-  /** The permit under which the connections were opened. */
-  #permit = 0n;
-  /** Reads nest if a function of the application uses another handle. */
-  #depth = 0;
-  #isRecalled = false;
+  /** The node's settings, which come with each barrier. */
+  #rule: ReadRule | undefined;
+  #isInFile = false;
   #requested = 0;
   #passed = 0;
   /** The last barriers that were requested before a write, and a schema change, of this thread. */
@@ -41,6 +32,7 @@ export class ReplicaFile {
   #sharedUntilMs = 0;
 
   constructor(deps: ReplicaFileDeps) {
+    super();
     this.#deps = deps;
     this.path = deps.path;
   }
@@ -57,7 +49,7 @@ export class ReplicaFile {
 
   /** Like `enter`. @returns false if the read needs a barrier */
   tryEnter(ticket: number = this.#requested): boolean {
-    return this.#isRecent(ticket) && this.hold();
+    return this.#needsNoBarrier(ticket) && this.hold();
   }
 
   /** Waits until the file is recent enough, and holds it until `leave`. */
@@ -75,60 +67,28 @@ export class ReplicaFile {
     while (!this.hold());
   }
 
-  /** Keeps the node from replacing the file until `leave`. @returns false without a permit */
-  hold(): boolean {
-    if (this.#depth === 0) {
-      const permit = this.#shared?.permit.acquire();
-      if (permit === undefined) return false;
-      if (permit !== this.#permit) for (const close of this.connections) close();
-      this.#permit = permit;
-    }
-    this.#depth += 1;
-    return true;
-  }
-
-  leave(): void {
-    this.#depth -= 1;
-    if (this.#depth > 0) return;
-    if (this.#isRecalled) this.recall();
-    else this.#shared?.permit.release(this.#permit);
-  }
-
-  /** Closes the connections and returns the permit, as soon as no read runs. */
-  recall(): void {
-    this.#isRecalled = this.#depth > 0;
-    if (this.#isRecalled) return;
-    for (const close of this.connections) close();
-    this.#shared?.permit.release();
-  }
-
-  #isRecent(ticket: number): boolean {
-    if (this.#shared === undefined) return false;
-    const { readLevel, clock } = this.#deps;
-    const { permit, lease } = this.#shared;
-    const nowMs = clock.monotonicMs();
+  #needsNoBarrier(ticket: number): boolean {
+    if (this.#rule === undefined) return false;
+    const nowMs = this.#deps.clock.monotonicMs();
     if (this.#passed > this.#beforeWrite && (this.#passed > ticket || nowMs < this.#sharedUntilMs))
       return true;
-    if (readLevel === "LEADER") return lease.leaderPosition(nowMs, false) !== undefined;
-    const mayBeStale = readLevel === "ONE" || readLevel === "LOCAL_ONE";
-    return mayBeStale && permit.appliedIndex >= lease.acknowledgedIndex;
+    return this.isRecent(this.#rule.level, nowMs);
   }
 
   *#passBarrier(level: "LEADER" | undefined): Steps<void> {
     // The node waits for the outer read, so it would never respond.
-    if (this.#isRecalled) throw fileReplaced();
-    const { clock, sharesBarriers } = this.#deps;
+    if (this.isRecalled) throw fileReplaced();
+    const { clock, openStatus } = this.#deps;
     const sentMs = clock.monotonicMs();
     this.#requested += 1;
     const number = this.#requested;
-    const { memory, lent } = yield* call("barrier", this.#shared === undefined, level);
-    this.#shared ??= memory && {
-      permit: new ReaderPermit(memory.permit),
-      lease: new ReadLease(memory.lease),
-    };
-    if (lent !== undefined) this.#shared?.lease.accept(lent.grant, "LEADER", sentMs, lent.leftMs);
+    const pass = yield* call("barrier", this.needsView, level);
+    if (pass.isInFile !== this.#isInFile) this.recall(true);
+    this.#isInFile = pass.isInFile;
+    this.accept(pass, sentMs, pass.isInFile ? openStatus : undefined);
+    this.#rule = pass.rule;
     this.#passed = Math.max(this.#passed, number);
-    if (sharesBarriers && this.isBlocking) this.#share();
+    if (pass.rule.sharesBarriers && this.isBlocking) this.#share();
   }
 
   #share(): void {

@@ -1,13 +1,13 @@
 import { SharedBarriers } from "../../replication/client/shared-barriers.js";
-import { ReadLease } from "../../replication/driver/read-lease.js";
 import type { ReadLevel, StateReadOptions } from "../../replication/replicator.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import { Reader } from "../reader.js";
 import type { QueryOptions } from "../types.js";
 import { checkParams, type SqlParams } from "../values.js";
+import { LocalReads } from "./local-reads.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE } from "./protocol.js";
-import { ReaderPermit, type ReadPass } from "./reader-permit.js";
+import type { ReadPass } from "./reader-permit.js";
 
 export interface LocalQueriesDeps {
   readonly client: NodeClient;
@@ -21,16 +21,17 @@ export interface LocalQueriesDeps {
 export class LocalQueries {
   readonly #deps: LocalQueriesDeps;
   readonly #barriers: SharedBarriers<StateReadOptions, void>;
-  #shared: { readonly permit: ReaderPermit; readonly lease: ReadLease } | undefined;
-  #open: { readonly reader: Reader; readonly permit: bigint } | undefined;
+  readonly #reads = new LocalReads();
+  #reader: Reader | undefined;
 
   constructor(deps: LocalQueriesDeps) {
     this.#deps = deps;
     this.#barriers = new SharedBarriers(deps.timers, (options) => this.#passBarrier(options));
-    deps.client.onRecall = () => {
-      this.#disconnect();
-      this.#shared?.permit.release();
-    };
+    this.#reads.connections.add(() => {
+      this.#reader?.connection.close();
+      this.#reader = undefined;
+    });
+    deps.client.onRecall = () => this.#reads.recall();
   }
 
   query(
@@ -48,12 +49,9 @@ export class LocalQueries {
   }
 
   #isRecent({ level = this.#deps.readLevel, after, maxLagEntries }: QueryOptions): boolean {
-    if (this.#shared === undefined || after !== undefined) return false;
-    const { permit, lease } = this.#shared;
-    if (level === "LEADER")
-      return lease.leaderPosition(this.#deps.clock.monotonicMs(), false) !== undefined;
-    if ((level !== "ONE" && level !== "LOCAL_ONE") || maxLagEntries !== undefined) return false;
-    return permit.appliedIndex >= lease.acknowledgedIndex;
+    // Only the node knows how far a follower lags.
+    if (after !== undefined || (maxLagEntries !== undefined && level !== "LEADER")) return false;
+    return this.#reads.isRecent(level, this.#deps.clock.monotonicMs());
   }
 
   async #afterBarrier(sql: string, params: SqlParams, options: QueryOptions): Promise<unknown[]> {
@@ -72,17 +70,9 @@ export class LocalQueries {
   async #passBarrier(options: StateReadOptions): Promise<void> {
     const { client, clock } = this.#deps;
     const sentMs = clock.monotonicMs();
-    const { memory, lent } = await client.call<ReadPass>(
-      DATABASE,
-      "passBarrier",
-      options,
-      this.#shared === undefined,
-    );
-    this.#shared ??= memory && {
-      permit: new ReaderPermit(memory.permit),
-      lease: new ReadLease(memory.lease),
-    };
-    if (lent !== undefined) this.#shared?.lease.accept(lent.grant, "LEADER", sentMs, lent.leftMs);
+    const { needsView } = this.#reads;
+    const pass = await client.call<ReadPass>(DATABASE, "passBarrier", options, needsView);
+    this.#reads.accept(pass, sentMs);
   }
 
   /** @returns undefined if the permit is revoked */
@@ -91,19 +81,12 @@ export class LocalQueries {
     params: SqlParams | undefined,
     rowMode: QueryOptions["rowMode"],
   ): unknown[] | undefined {
-    const permit = this.#shared?.permit.acquire();
-    if (permit === undefined) return undefined;
+    if (!this.#reads.hold()) return undefined;
     try {
-      if (this.#open?.permit !== permit) this.#disconnect();
-      this.#open ??= { reader: new Reader(this.#deps.path), permit };
-      return this.#open.reader.query(sql, params, rowMode === "array");
+      this.#reader ??= new Reader(this.#deps.path);
+      return this.#reader.query(sql, params, rowMode === "array");
     } finally {
-      this.#shared?.permit.release(permit);
+      this.#reads.leave();
     }
-  }
-
-  #disconnect(): void {
-    this.#open?.reader.connection.close();
-    this.#open = undefined;
   }
 }

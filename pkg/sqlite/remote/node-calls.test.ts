@@ -1,4 +1,3 @@
-import type { Worker } from "node:worker_threads";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { settle } from "../../../test/support/index.js";
 import { RaftReplicator } from "../../replication/client/index.js";
@@ -20,12 +19,17 @@ const hang = () => new Promise(() => {});
 /** A client and a server in one thread. The server's database and replicator have these methods. */
 function open(methods: object = {}) {
   const posted: FromNodeThread[] = [];
-  const worker = {
+  let deliver: (message: FromNodeThread) => void;
+  const port = {
     ref: vi.fn(),
     unref: vi.fn(),
+    on(_event: string, listener: typeof deliver) {
+      deliver = listener;
+      return port;
+    },
     postMessage: (message: ToNodeThread) => server.onMessage(structuredClone(message)),
   };
-  const client = new NodeClient(worker as unknown as Worker);
+  const client = new NodeClient({ port } as never, silentLogger);
   const replicator = {
     ...methods,
     onEvent: vi.fn(),
@@ -36,7 +40,7 @@ function open(methods: object = {}) {
   };
   const server = new NodeServer({ ...methods, replicator } as never, (message) => {
     posted.push(message);
-    client.onMessage(structuredClone(message));
+    deliver(structuredClone(message));
   });
   /** The result or the error of a call, or "pending". */
   const call = (method: string, ...args: unknown[]) =>
@@ -44,7 +48,7 @@ function open(methods: object = {}) {
       client.call(DATABASE, method, ...args).catch(echo),
       settle().then(() => "pending"),
     ]);
-  return { client, server, worker, replicator, posted, call };
+  return { client, server, port, deliver, replicator, posted, call };
 }
 
 describe("values", () => {
@@ -164,9 +168,9 @@ describe("notifications", () => {
   });
 
   it("a recall reaches the reader", () => {
-    const { client } = open();
+    const { client, deliver } = open();
     client.onRecall = vi.fn();
-    client.onMessage({ kind: "recall" });
+    deliver({ kind: "recall" });
     expect(client.onRecall).toHaveBeenCalledOnce();
   });
 });
@@ -184,15 +188,13 @@ describe("the end of the node's thread", () => {
     expect(() => client.callBlocking(DATABASE, "hang")).toThrow(cause.message);
   });
 
-  it("a stopped node keeps the process alive only during a call, or while it exits", async () => {
-    const { client, worker, call } = open({ hang });
-    client.onStopped();
-    expect(worker.unref).toHaveBeenCalledOnce();
-    await call("hang");
-    expect(worker.ref).toHaveBeenCalledOnce();
-    client.onStopped();
+  it("only a pending call keeps the process alive", async () => {
+    const { client, port, call } = open({ hang, echo });
+    await Promise.all([call("hang"), call("echo")]);
+    expect(port.ref).toHaveBeenCalled();
+    expect(port.unref).toHaveBeenCalledOnce();
     client.end(closedError());
-    client.onStopped();
-    expect(worker.unref).toHaveBeenCalledOnce();
+    await settle();
+    expect(port.unref).toHaveBeenCalledTimes(2);
   });
 });

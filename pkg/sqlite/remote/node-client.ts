@@ -1,10 +1,8 @@
-import type { Worker } from "node:worker_threads";
-import { type Deferred, deferred } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { onAbort } from "../../base/on-abort.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { ReplicatorEvent } from "../../replication/replicator.js";
-import type { Cancel } from "../../runtime/index.js";
+import type { Cancel, Logger } from "../../runtime/index.js";
 import { type BlockingPort, blockingChannel, receive } from "../blocking-port.js";
 import { invalid } from "../errors.js";
 import {
@@ -18,10 +16,18 @@ import {
   unwrap,
 } from "./protocol.js";
 
-/** A blocked thread cannot observe that the node's thread has exited. */
-const BLOCKING_CALL_MS_MAX = 60_000;
+/** A thread that runs out of memory cannot report its exit, so a blocked caller sends pings. */
+const PING_MS = 10_000;
+const MISSED_PINGS_MAX = 30;
+/** The limit for a query on the port of a `watch`. */
+const QUERY_MS_MAX = 60_000;
 
-/** In the application's thread: calls the objects of the node's thread. */
+type Respond = (response: Response) => void;
+
+/**
+ * In the application's thread: calls the objects of the node's thread, and can await or block on
+ * each call. Only an awaited call keeps the process alive.
+ */
 export class NodeClient {
   readonly listeners = new Set<(event: ReplicatorEvent) => void>();
   status: NodeStatus = {
@@ -32,17 +38,28 @@ export class NodeClient {
     adminUrl: null,
     hranaUrl: null,
   };
-  /** Called when this thread must close its connection to the file. */
-  onRecall: (() => void) | undefined;
-  readonly #worker: Worker;
-  readonly #pending = new Map<number, Deferred<Response>>();
+  /** Called when this thread must close its connections to the file. */
+  onRecall: ((isDisconnected?: boolean) => void) | undefined;
+  /** Receives the messages about the life of the node, also while this thread is blocked. */
+  onOther: ((message: FromNodeThread) => void) | undefined;
+  readonly #channel: BlockingPort;
+  readonly #logger: Logger;
+  readonly #pending = new Map<number, Respond>();
   readonly #subscriptions = new Map<number, Cancel[]>();
   #lastId = 0;
-  #hasStopped = false;
+  #awaited = 0;
+  #isBlocked = false;
   #failure: ReplicationError | undefined;
 
-  constructor(worker: Worker) {
-    this.#worker = worker;
+  constructor(channel: BlockingPort, logger: Logger) {
+    this.#channel = channel;
+    this.#logger = logger;
+    channel.port.on("message", (message) => this.#onMessage(message)).unref();
+  }
+
+  /** Why no call can succeed any more. */
+  get failure(): ReplicationError | undefined {
+    return this.#failure;
   }
 
   async call<T>(target: number, method: string, ...args: unknown[]): Promise<T> {
@@ -51,7 +68,7 @@ export class NodeClient {
 
   request(target: number, method: string, args: readonly unknown[]): Promise<Response> {
     const id = this.nextId();
-    return this.#send({ kind: "call", id, target, method, args }).finally(() =>
+    return this.#sendWithSignals({ kind: "call", id, target, method, args }).finally(() =>
       this.#unsubscribe(id),
     );
   }
@@ -63,16 +80,15 @@ export class NodeClient {
     ...args: unknown[]
   ): { id: number; created: Promise<T> } {
     const id = this.nextId();
-    const created = this.#send({ kind: "call", id, target, method, args, keeps: true }).then(
-      unwrap<T>,
-    );
+    const call = { kind: "call", id, target, method, args, keeps: true } as const;
+    const created = this.#sendWithSignals(call).then(unwrap<T>);
     created.catch(() => this.#unsubscribe(id));
     return { id, created };
   }
 
   release(id: number): void {
     this.#unsubscribe(id);
-    this.#worker.postMessage({ kind: "release", id } satisfies ToNodeThread);
+    this.post({ kind: "release", id });
   }
 
   nextId(): number {
@@ -80,12 +96,38 @@ export class NodeClient {
     return this.#lastId;
   }
 
+  post(message: ToNodeThread): void {
+    this.#channel.port.postMessage(message);
+  }
+
+  /** Like `request`, for arguments without a signal. */
+  send(target: number, method: string, args: readonly unknown[]): Promise<Response> {
+    return this.#await({ kind: "call", id: this.nextId(), target, method, args });
+  }
+
+  /** Like `send`, without returning to the event loop. */
+  sendBlocking(target: number, method: string, args: readonly unknown[]): Response {
+    let response: Response | undefined;
+    this.#send({ kind: "call", id: this.nextId(), target, method, args }, (received) => {
+      response = received;
+    });
+    this.#isBlocked = true;
+    try {
+      for (let missed = 0; response === undefined; ) {
+        const message = receive<FromNodeThread>(this.#channel, PING_MS);
+        missed = message === undefined ? missed + 1 : 0;
+        if (message !== undefined) this.#onMessage(message);
+        else if (missed > MISSED_PINGS_MAX) this.onThreadLost("it does not respond");
+        else this.post({ kind: "ping" });
+      }
+      return response;
+    } finally {
+      this.#isBlocked = false;
+    }
+  }
+
   callBlocking<T>(target: number, method: string, ...args: unknown[]): T {
-    const id = this.nextId();
-    return this.withPort(
-      (port) => ({ kind: "call", id, target, method, args, port }),
-      awaitResponse<T>,
-    );
+    return unwrap(this.sendBlocking(target, method, args));
   }
 
   /** Sends a message with a port on which `use` can wait. */
@@ -93,68 +135,97 @@ export class NodeClient {
     if (this.#failure !== undefined) throw this.#failure;
     const [own, other] = blockingChannel();
     try {
-      this.#worker.postMessage(build(other), [other.port]);
+      this.#channel.port.postMessage(build(other), [other.port]);
       return use(own);
     } finally {
       own.port.close();
     }
   }
 
-  onMessage(message: FromNodeThread): void {
-    if (message.kind === "status") this.status = message.status;
-    else if (message.kind === "recall") this.onRecall?.();
-    else if (message.kind === "event")
-      for (const listener of this.listeners) listener(message.event);
-    else if (message.kind === "response") {
-      this.#pending.get(message.id)?.resolve(message);
-      this.#pending.delete(message.id);
-    }
-  }
-
-  /** The thread of a stopped node still reports the cause, but does not keep the process alive. */
-  onStopped(): void {
-    this.#hasStopped = true;
-    if (this.#pending.size === 0 && this.#failure === undefined) this.#worker.unref();
+  onThreadLost(cause: string): void {
+    if (this.#failure !== undefined) return;
+    const reason = `the node's thread failed: ${cause}`;
+    const hint = "restart the process; the log holds every acknowledged write";
+    const failure = new ReplicationError("STORAGE_FAILED", reason, { hint });
+    this.#logger.log("error", "replication_thread_lost", `[sqlite] ${reason}`, { hint });
+    this.end(failure);
+    this.onOther?.({ kind: "exit", reason });
   }
 
   /** Fails all pending and future calls. */
   end(failure: ReplicationError): void {
     this.#failure ??= failure;
-    this.onRecall?.();
+    this.onRecall?.(true);
     this.status = { ...this.status, isLeader: false };
     // A node that closes has settled its writes. A thread that fails has not.
     const lost =
       failure.code === "CLOSED"
         ? failure
         : new ReplicationError("COMMIT_UNKNOWN", failure.message, failure.details);
-    for (const response of this.#pending.values()) response.resolve(toFailure(lost));
+    for (const respond of this.#pending.values()) respond(toFailure(lost));
     this.#pending.clear();
   }
 
-  async #send(call: Call): Promise<Response> {
-    if (this.#failure !== undefined) throw this.#failure;
+  /** The listeners are the application's code, which must not run inside one of its calls. */
+  emit(event: ReplicatorEvent): void {
+    if (this.#isBlocked) void Promise.resolve().then(() => this.emit(event));
+    else for (const listener of this.listeners) listener(event);
+  }
+
+  #onMessage(message: FromNodeThread): void {
+    if (message.kind === "response") {
+      this.#pending.get(message.id)?.(message);
+      this.#pending.delete(message.id);
+    } else if (message.kind === "status") this.status = message.status;
+    else if (message.kind === "recall") this.onRecall?.(message.isDisconnected);
+    else if (message.kind === "event") this.emit(message.event);
+    else if (message.kind === "log") this.#logger.log(...message.line);
+    else if (message.kind === "exit") this.onThreadLost(message.reason);
+    else this.onOther?.(message);
+  }
+
+  async #sendWithSignals(call: Call): Promise<Response> {
     const { id } = call;
     // A boxed boolean can be sent, and is valid in no argument.
     const toPlaceholder = (signal: unknown): unknown => {
       if (!(signal instanceof AbortSignal)) return undefined;
       const earlier = this.#subscriptions.get(id) ?? [];
-      const abort = (): void =>
-        this.#worker.postMessage({ kind: "abort", id, at: earlier.length } satisfies ToNodeThread);
+      const abort = (): void => this.post({ kind: "abort", id, at: earlier.length });
       this.#subscriptions.set(id, [...earlier, onAbort(signal, abort)]);
       return Object(signal.aborted);
     };
+    if (this.#failure !== undefined) throw this.#failure;
     try {
-      this.#worker.postMessage({
-        ...call,
-        args: call.args.map((one) => mapSignals(one, toPlaceholder)),
-      });
+      const args = call.args.map((one) => mapSignals(one, toPlaceholder));
+      return await this.#await({ ...call, args });
     } catch (error) {
       throw invalid(`${call.method}() takes only plain data, and was not run: ${messageOf(error)}`);
     }
-    const response = deferred<Response>();
-    this.#pending.set(id, response);
-    if (this.#hasStopped) this.#worker.ref();
-    return response.promise;
+  }
+
+  async #await(call: Call): Promise<Response> {
+    const { port } = this.#channel;
+    this.#awaited += 1;
+    port.ref();
+    try {
+      return await new Promise((resolve) => this.#send(call, resolve));
+    } finally {
+      this.#awaited -= 1;
+      if (this.#awaited === 0) port.unref();
+    }
+  }
+
+  #send(call: Call, respond: Respond): void {
+    if (this.#failure !== undefined) respond(toFailure(this.#failure));
+    else {
+      this.#pending.set(call.id, respond);
+      try {
+        this.post(call);
+      } catch (error) {
+        this.#pending.delete(call.id);
+        throw error;
+      }
+    }
   }
 
   #unsubscribe(id: number): void {
@@ -164,8 +235,8 @@ export class NodeClient {
 }
 
 export function awaitResponse<T>(port: BlockingPort): T {
-  const response = receive<Response>(port, BLOCKING_CALL_MS_MAX);
+  const response = receive<Response>(port, QUERY_MS_MAX);
   if (response !== undefined) return unwrap(response);
-  const message = `the node's thread did not respond within ${BLOCKING_CALL_MS_MAX / 1_000} s`;
+  const message = `the node's thread did not respond within ${QUERY_MS_MAX / 1_000} s`;
   throw new ReplicationError("LAGGING", message, { hint: "a query may be endless" });
 }

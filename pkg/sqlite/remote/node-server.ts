@@ -59,20 +59,19 @@ export class NodeServer {
     if (message.kind === "call") void this.#respond(message);
     else if (message.kind === "watch") void this.#watch(message.id, message.port);
     else if (message.kind === "abort") this.#controllers.get(message.id)?.[message.at]?.abort();
-    else {
+    else if (message.kind === "release") {
       this.#objects.delete(message.id);
       this.#controllers.delete(message.id);
     }
   }
 
   async #respond(call: Call): Promise<void> {
-    const { id, port } = call;
+    const { id } = call;
     const target: { readonly isAutocommit?: boolean } | undefined = this.#objects.get(call.target);
     const response = await this.#invoke(call, target).catch(toFailure);
     if (!this.#objects.has(id)) this.#controllers.delete(id);
     this.publishStatus();
-    if (port !== undefined) send(port, response);
-    else this.#post({ kind: "response", id, isAutocommit: target?.isAutocommit, ...response });
+    this.#post({ kind: "response", id, isAutocommit: target?.isAutocommit, ...response });
   }
 
   async #invoke({ id, method, args, keeps }: Call, target: object | undefined): Promise<Response> {

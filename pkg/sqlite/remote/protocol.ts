@@ -7,12 +7,15 @@ import {
   toErrorData,
 } from "../../replication/errors.js";
 import type { ReplicatorEvent } from "../../replication/replicator.js";
+import type { Logger } from "../../runtime/index.js";
 import type { BlockingPort } from "../blocking-port.js";
 import { SqliteError } from "../errors.js";
 
 /** The ids of the objects that exist from the start. Any other has the id of the call that made it. */
 export const DATABASE = -1;
 export const REPLICATOR = -2;
+/** Has the methods of `DriverCalls`. */
+export const DRIVERS = -3;
 
 /** What the synchronous getters of the application's handle return. */
 export interface NodeStatus {
@@ -34,8 +37,6 @@ export interface Call {
   readonly args: readonly unknown[];
   /** The result stays in the node's thread, as the target of later calls. */
   readonly keeps?: boolean;
-  /** Receives the response, if the caller blocks. */
-  readonly port?: BlockingPort;
 }
 
 export type ToNodeThread =
@@ -44,7 +45,10 @@ export type ToNodeThread =
   | { readonly kind: "abort"; readonly id: number; readonly at: number }
   | { readonly kind: "release"; readonly id: number }
   /** Starts a `watch` stream, and serves the queries of its `read` on the port. */
-  | { readonly kind: "watch"; readonly id: number; readonly port: BlockingPort };
+  | { readonly kind: "watch"; readonly id: number; readonly port: BlockingPort }
+  /** Any message in return shows that the thread is alive. */
+  | { readonly kind: "ping" }
+  | { readonly kind: "exit" };
 
 type Failure =
   | { readonly replication: ErrorData }
@@ -59,10 +63,20 @@ export interface Response {
 
 export type FromNodeThread =
   | ({ readonly kind: "response"; readonly id: number } & Response)
-  /** The node needs its `ReaderPermit` back. */
-  | { readonly kind: "recall" }
+  /** The node needs its `ReaderPermit` back. After a disconnection, another node may follow. */
+  | { readonly kind: "recall"; readonly isDisconnected?: boolean }
   | { readonly kind: "status"; readonly status: NodeStatus }
-  | { readonly kind: "event"; readonly event: ReplicatorEvent };
+  | { readonly kind: "event"; readonly event: ReplicatorEvent }
+  | { readonly kind: "log"; readonly line: Parameters<Logger["log"]> }
+  | { readonly kind: "metrics"; readonly updates: readonly unknown[] }
+  /** The node of `openSqlite` has started, or has failed to. */
+  | ({ readonly kind: "opened" } & Response)
+  /** The drivers' node has been created in this process. */
+  | { readonly kind: "hosting" }
+  /** Asks for the call `alive` from the event loop. */
+  | { readonly kind: "probe" }
+  | { readonly kind: "stopped" | "pong" }
+  | { readonly kind: "exit"; readonly reason: string };
 
 export function toFailure(error: unknown): Response {
   if (error instanceof ReplicationError) return { failure: { replication: toErrorData(error) } };

@@ -35,12 +35,12 @@ import type {
   Description,
   ListenerConnection,
   SavedConnection,
+  SavedTransaction,
   TransactionMode,
 } from "./types.js";
 
 interface OpenTransaction {
-  /** `savepoint`: a SAVEPOINT began it, and releasing that one commits it. */
-  readonly mode: TransactionMode | "savepoint";
+  readonly mode: SavedTransaction["mode"];
   readonly savepoints: string[];
   snapshot?: ReadSnapshot | undefined;
   leader?: LeaderTransaction | undefined;
@@ -177,10 +177,15 @@ export class ReplicatedConnection implements ListenerConnection {
     if (failure !== undefined) this.reopen(failure);
   }
 
-  /** Puts the connection into a lost transaction, in place of the one whose commit has failed. */
-  reopen(failure: Error): void {
-    const savepoints = this.#failedSavepoint === undefined ? [] : [this.#failedSavepoint];
-    this.#open = { mode: savepoints.length > 0 ? "savepoint" : "deferred", savepoints, failure };
+  get transaction(): SavedTransaction | undefined {
+    return this.#open && { mode: this.#open.mode, savepoints: [...this.#open.savepoints] };
+  }
+
+  /** Puts the connection into a lost transaction, by default the one whose commit has failed. */
+  reopen(failure: Error, lost?: SavedTransaction): void {
+    const failed = this.#failedSavepoint === undefined ? [] : [this.#failedSavepoint];
+    const mode = lost?.mode ?? (failed.length > 0 ? "savepoint" : "deferred");
+    this.#open = { mode, savepoints: [...(lost?.savepoints ?? failed)], failure };
   }
 
   async close(): Promise<void> {

@@ -77,6 +77,13 @@ export type SavedConnection = ConnectionState & {
   readonly hasFailedCommit: boolean;
 };
 
+/** What a library needs to unwind a transaction that was lost. */
+export interface SavedTransaction {
+  /** `savepoint`: a SAVEPOINT began it, and releasing that one commits it. */
+  readonly mode: TransactionMode | "savepoint";
+  readonly savepoints: readonly string[];
+}
+
 /** The connection of a remote client, whose requests a proxy may repeat. */
 export interface ListenerConnection extends TransactionConnection {
   save(): SavedConnection;

@@ -17,8 +17,8 @@ import type { NodeArguments } from "../settings/config-sources.js";
 import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
-  /** Called before the node starts. */
-  readonly onCreated?: (node: SqliteNode, machine: SqliteMachine) => void;
+  /** Called before the node starts, which awaits its result. */
+  readonly onCreated?: (node: SqliteNode, machine: SqliteMachine) => unknown;
   readonly onStopped?: () => void;
 }
 
@@ -72,7 +72,7 @@ export async function openInThisThread(
       const node = await createNode(deps, config, options.metrics);
       transactions = new Transactions(node, system);
       serveReclaim(node, machine, replicator);
-      options.onCreated?.(node, machine);
+      await options.onCreated?.(node, machine);
       await node.start();
       return node;
     });

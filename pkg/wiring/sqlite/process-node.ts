@@ -1,33 +1,27 @@
-/** The one node of a process that uses the drivers. It starts when the file is first opened. */
+/** How a thread that uses the drivers reaches the machine's node, from its first open or listen on. */
 
-import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
-import type { Config, LoadedConfig } from "../../config/index.js";
-import type { Logger } from "../../runtime/index.js";
 import {
   beforeEndingSignal,
   beforeProcessExit,
   writeStandardError,
 } from "../../runtime/node/host-process.js";
-import { pinoLogger } from "../../runtime/node/logger.js";
-import { warningLogger } from "../../runtime/node/warning-logger.js";
-import { checkDefinition } from "../../sqlite/definition.js";
 import { withHint } from "../../sqlite/drivers/errors.js";
+import { LAUNCH_VARIABLE } from "../../sqlite/drivers/link/frames.js";
 import type { DriverNode } from "../../sqlite/drivers/node.js";
-import { SQLITE_KIND } from "../kinds/sqlite.js";
-import { loadApplicationSettings } from "../settings/application-settings.js";
-import { toConfig } from "../settings/config-sources.js";
-import { fromStartDirectory, START_DIRECTORY } from "./preload/start-directory.js";
+import { applicationSettings } from "./application-settings.js";
+import { supervisedNode } from "./preload/client-variables.js";
 import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
 import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
-import { startDriverNode } from "./start-driver-node.js";
+import { standardErrorLogger } from "./standard-error-logger.js";
+import { type StartedNode, startDriverNode } from "./start-driver-node.js";
 
-let node: DriverNode | undefined;
+let started: StartedNode | undefined;
 
 /**
  * @returns undefined if the real driver must open this name
- * @throws Error if the name may be the replicated file, and this thread cannot serve it
+ * @throws Error if the name may be the replicated file, and the settings are missing or invalid
  */
 export function nodeOf(filename: string): DriverNode | undefined {
   const opened = pathOf(filename);
@@ -42,36 +36,57 @@ export function nodeOf(filename: string): DriverNode | undefined {
     return undefined;
   }
   recordReplicatedOpen();
-  // A worker receives no signals, and terminating it would end the node in the middle of a write.
-  if (!isMainThread)
-    throw new Error(
-      `${file} is replicated, and a worker thread cannot open it: use the main thread, or a libSQL client with NORNICDB_HRANA_ADDR`,
-    );
-  node ??= start(file);
-  return node;
+  started ??= start(file);
+  return started.node;
 }
 
-function start(file: string): DriverNode {
-  const loaded = loadApplicationSettings({ env: process.env }, START_DIRECTORY);
-  const logger = loggerOf(loaded);
-  if (loaded.dataDirWarning) logger.log("warn", "configuration_doubtful", loaded.dataDirWarning);
-  // `toConfig` would report the log level as unused.
-  const { NORNICDB_LOG_LEVEL: _level, ...env } = process.env;
-  const settings = { data_dir: loaded.config.dataDir };
-  const config = forNode(toConfig({ env, settings, logger }, SQLITE_KIND));
-  const definition = { ...checkDefinition({ from: file }), isApplicationFile: true };
-  const started = startDriverNode(config, definition, {
-    logger,
-    origins: loaded.origins,
-    // Until then the thread may be blocked, and only the default action of a signal can end it.
-    onReady() {
-      createPlaceholder(file);
-      beforeEndingSignal(stop);
+/**
+ * Starts the node before the file is opened, so that an idle service is a member too. Invalid
+ * settings are only reported, because the first open fails with them.
+ */
+export function startEarly(reason: "listening" | "worker"): void {
+  try {
+    const file = replicatedFile();
+    if (file !== undefined) started ??= start(file);
+    if (reason === "listening") started?.onListening();
+  } catch (error) {
+    writeStandardError(`nornic-replication: The node did not start: ${withHint(error as Error)}\n`);
+  }
+}
+
+function start(file: string): StartedNode {
+  const supervised = supervisedNode();
+  if (supervised !== undefined) {
+    const launch = process.env[LAUNCH_VARIABLE];
+    return startDriverNode({ ...supervised, launch, logger: standardErrorLogger() });
+  }
+  const settings = applicationSettings(process.env);
+  const options = { file, dataDir: settings.config.dataDir, logger: settings.logger, settings };
+  return isMainThread ? startInMainThread(options) : startDriverNode(options);
+}
+
+/** Stops the node before the process ends, if this process has started it. */
+function startInMainThread(options: Parameters<typeof startDriverNode>[0]): StartedNode {
+  let isHosting = false;
+  let hasHandlers = false;
+  const handleSignals = (): void => {
+    if (!isHosting || hasHandlers) return;
+    hasHandlers = true;
+    beforeEndingSignal(stop);
+  };
+  const node = startDriverNode({
+    ...options,
+    onOpened: handleSignals,
+    onHosting() {
+      isHosting = true;
+      // While an open blocks the thread, only the default action of a signal can end the process.
+      if (!node.node.file.isBlocking) handleSignals();
+      else void Promise.resolve().then(handleSignals);
     },
   });
   const stop = (): boolean => {
     try {
-      started.closeBlocking();
+      node.closeBlocking();
       return true;
     } catch (error) {
       writeStandardError(`nornic-replication: The stop failed: ${withHint(error as Error)}\n`);
@@ -79,29 +94,5 @@ function start(file: string): DriverNode {
     }
   };
   beforeProcessExit(stop);
-  return started.node;
-}
-
-/** Makes the directories absolute. A node warns of `sqliteFile`, which only this module uses. */
-function forNode({ sqliteFile: _used, ...config }: Config): Config {
-  const cluster = { ...config.cluster, dataDir: fromStartDirectory(config.cluster.dataDir) };
-  return { ...config, cluster, dataDir: fromStartDirectory(config.dataDir) };
-}
-
-/** Both loggers write synchronously, because the application's thread blocks while it waits. */
-function loggerOf({ config, origins }: LoadedConfig): Logger {
-  if (origins.get("log.level")?.source !== "default")
-    return pinoLogger({ level: config.log.level }).logger;
-  return warningLogger((message, { code, detail }) =>
-    writeStandardError(`nornic-replication: [${code}] ${message}${detail ? ` ${detail}` : ""}\n`),
-  );
-}
-
-/** Creates an empty file, as SQLite does. Applications take a missing one for a new installation. */
-function createPlaceholder(file: string): void {
-  try {
-    writeFileSync(file, "", { flag: "wx" });
-  } catch {
-    // The file exists, or its directory is missing or read-only. The node needs neither.
-  }
+  return node;
 }

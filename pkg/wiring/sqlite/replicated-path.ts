@@ -4,6 +4,7 @@ import path from "node:path";
 import { unescape as percentDecode } from "node:querystring";
 import { canonicalPath } from "../../runtime/node/canonical-path.js";
 import { loadSettings } from "../settings/load-settings.js";
+import { supervisedNode } from "./preload/client-variables.js";
 import { fromStartDirectory } from "./preload/start-directory.js";
 
 let configured: string | undefined;
@@ -12,7 +13,8 @@ let configured: string | undefined;
 export function replicatedFile(): string | undefined {
   if (configured !== undefined) return configured;
   const { env } = process;
-  const given = env.NORNICDB_SQLITE_FILE || loadSettings({ env }).config.sqliteFile;
+  const given =
+    supervisedNode()?.file || env.NORNICDB_SQLITE_FILE || loadSettings({ env }).config.sqliteFile;
   configured = given && fromStartDirectory(given);
   return configured;
 }

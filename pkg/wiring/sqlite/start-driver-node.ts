@@ -1,59 +1,68 @@
 import path from "node:path";
+import { isMainThread } from "node:worker_threads";
 import { once } from "../../base/index.js";
-import type { Config } from "../../config/index.js";
 import { sqliteFile } from "../../data-dir/layout.js";
-import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../runtime/node/threads.js";
+import type { Logger } from "../../runtime/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { withoutPreloads } from "../../runtime/node/without-preloads.js";
-import { blockingChannel } from "../../sqlite/blocking-port.js";
-import type { CheckedDefinition } from "../../sqlite/definition.js";
 import { DriverNode } from "../../sqlite/drivers/node.js";
-import type { NodeArguments } from "../settings/config-sources.js";
-import { type DriverThreadData, packConfig } from "./thread-messages.js";
+import { DRIVERS } from "../../sqlite/remote/protocol.js";
+import { StatusView } from "../../sqlite/remote/read-status.js";
+import type { ApplicationSettings } from "./application-settings.js";
+import type { NodeLocation } from "./preload/client-variables.js";
+import { startNodeThread } from "./start-node-thread.js";
+import { type DriversRole, packConfig } from "./thread-messages.js";
+
+export interface DriverNodeOptions extends NodeLocation {
+  readonly logger: Logger;
+  /** With them, the node is started if none runs. */
+  readonly settings?: ApplicationSettings | undefined;
+  readonly launch?: string | undefined;
+  /** Called when the node has been created in this process. */
+  readonly onHosting?: () => void;
+  readonly onOpened?: () => void;
+}
 
 export interface StartedNode {
   readonly node: DriverNode;
+  /** Tells the node that this process has listened on a port. */
+  onListening(): void;
   close(): Promise<void>;
   /** Like `close`, for a process that is exiting. */
   closeBlocking(): void;
 }
 
-/** Starts the drivers' node in a thread that does not keep the process alive, and returns at once. */
-export function startDriverNode(
-  config: Config,
-  { transactions: _transactions, ...definition }: CheckedDefinition,
-  { logger, limits, origins, onReady }: NodeArguments & { readonly onReady?: () => void },
-): StartedNode {
-  const [channel, other] = blockingChannel();
-  const workerData: DriverThreadData = {
-    config: packConfig(config),
-    definition,
-    limits,
-    channel: other,
-  };
-  const worker = startThread(threadProgram("sqlite-driver-worker", import.meta.url), {
-    ...withoutPreloads(),
-    name: "sqlite node",
-    workerData,
-    transferList: [other.port],
-    resourceLimits: WIDE_THREAD_LIMITS,
-  });
-  const { readConsistency, isReadConsistencySet } = config.cluster;
+/** Starts the drivers' thread, which does not keep the process alive, and returns at once. */
+export function startDriverNode(options: DriverNodeOptions): StartedNode {
+  const { dataDir, file, launch, logger, settings } = options;
+  const host = settings && packSettings(settings);
+  const role = { kind: "drivers", dataDir, file, launch, isMainThread, host } as const;
+  const { worker, client } = startNodeThread(role, logger, withoutPreloads());
+  worker.unref();
   const node = new DriverNode({
-    channel,
-    logger,
-    onReady,
-    path: path.resolve(sqliteFile(config)),
+    client,
+    onOpened: options.onOpened,
+    path: path.resolve(sqliteFile({ dataDir })),
     clock: systemClock,
-    // By default, a standby catches up before it reads; see `standbyBarrier`.
-    readLevel: config.mode === "ha_standby" && !isReadConsistencySet ? "LEADER" : readConsistency,
-    sharesBarriers: origins?.get("cluster.read_consistency")?.source === "default",
+    openStatus: () => new StatusView(dataDir),
   });
-  worker.on("error", ({ message }) => node.onThreadLost(message)).unref();
+  const notify = (method: "alive" | "listening"): void =>
+    client.post({ kind: "call", id: client.nextId(), target: DRIVERS, method, args: [] });
+  client.onOther = ({ kind }) => {
+    if (kind === "hosting") options.onHosting?.();
+    // A blocked thread reads this message too, but runs the callback only when it has yielded.
+    else if (kind === "probe") void Promise.resolve().then(() => notify("alive"));
+  };
   return {
     node,
+    onListening: () => notify("listening"),
     close: once(() => node.run(node.stop())),
     closeBlocking: () => node.block(node.stop()),
   };
+}
+
+function packSettings(settings: ApplicationSettings): DriversRole["host"] {
+  const { transactions: _transactions, ...definition } = settings.definition;
+  const { sharesBarriers, warnings } = settings;
+  return { config: packConfig(settings.config), definition, sharesBarriers, warnings };
 }

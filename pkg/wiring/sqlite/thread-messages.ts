@@ -2,25 +2,48 @@ import type { Config } from "../../config/index.js";
 import { Secret } from "../../config/secret.js";
 import type { BlockingPort } from "../../sqlite/blocking-port.js";
 import type { CheckedDefinition } from "../../sqlite/definition.js";
-import type { FromNodeThread, Response } from "../../sqlite/remote/protocol.js";
+import type { FromNodeThread, ToNodeThread } from "../../sqlite/remote/protocol.js";
 import type { CreateReplicatorOptions } from "../replicator-options.js";
-import type { FromWorker } from "../worker-messages.js";
+import type { ApplicationSettings } from "./application-settings.js";
+import type { NodeLocation } from "./preload/client-variables.js";
 
-export interface NodeThreadData {
+interface PackedNode {
   /** From `packConfig`. */
   readonly config: unknown;
   readonly definition: Omit<CheckedDefinition, "transactions">;
+}
+
+/** The thread runs the node of `openSqlite`. */
+export interface HandleRole extends PackedNode {
+  readonly kind: "handle";
   readonly limits: CreateReplicatorOptions["limits"];
   readonly forwardsMetrics: boolean;
   readonly functionNames: readonly string[];
   readonly functionPort: BlockingPort;
 }
 
-export type NodeThreadMessage =
-  | FromNodeThread
-  | Extract<FromWorker, { kind: "log" | "metric_updates" }>
-  | ({ readonly kind: "opened" } & Response)
-  | { readonly kind: "stopped" };
+/** The thread connects the drivers to the machine's node. */
+export interface DriversRole extends NodeLocation {
+  readonly kind: "drivers";
+  readonly isMainThread: boolean;
+  readonly launch: string | undefined;
+  /** With these settings, it starts the node if none runs. */
+  readonly host:
+    | (PackedNode & Pick<ApplicationSettings, "sharesBarriers" | "warnings">)
+    | undefined;
+}
+
+export interface NodeThreadData {
+  readonly channel: BlockingPort;
+  readonly role: HandleRole | DriversRole;
+}
+
+export type Post = (message: FromNodeThread) => void;
+
+/** A role, once it has loaded. */
+export interface RunningRole {
+  onMessage(message: ToNodeThread): void;
+}
 
 /** The value of a `Secret` is private, so a structured clone would lose it. */
 export function packConfig(config: Config): unknown {
@@ -42,8 +65,4 @@ function mapObjects(value: unknown, replace: (value: object) => object | undefin
     replace(value) ??
     Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapObjects(item, replace)]))
   );
-}
-
-export interface DriverThreadData extends Pick<NodeThreadData, "config" | "definition" | "limits"> {
-  readonly channel: BlockingPort;
 }

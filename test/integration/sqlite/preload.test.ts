@@ -1,62 +1,19 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import * as fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
 import { ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
+import { requires } from "../../harness/prerequisites.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-
-const PRELOAD = ["--import", "nornic-replication/register"];
-const OPEN = `const db = require("better-sqlite3")("app.db"); db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
-const PRINT = `console.log("rows", db.prepare("SELECT v FROM t").pluck().all().join());`;
-const SERVE_OPEN = `${PRINT} setInterval(() => {}, 1000);`;
-const SERVE = `${OPEN} ${SERVE_OPEN}`;
+import { OPEN, PRELOAD, PRINT, project, SERVE, SERVE_OPEN } from "../../support/sqlite/project.js";
 
 const backedUp = () => ({
   NORNICDB_BACKUP_URL: `file://${fs.mkdtempSync(path.join(scratchDirectory(), "backup"))}`,
   NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
 });
-
-/** The directory of an application that has installed this package. */
-function project(files: Record<string, string>, row?: string) {
-  const cwd = scratchDirectory();
-  const at = (name: string) => path.join(cwd, name);
-  fs.mkdirSync(at("node_modules"));
-  fs.symlinkSync(ROOT, at("node_modules/nornic-replication"));
-  fs.symlinkSync(NODE_SQLITE3, at("node_modules/sqlite3"));
-  for (const name of ["better-sqlite3", "knex", "sequelize", "typeorm"])
-    fs.symlinkSync(path.join(ROOT, "node_modules", name), at(`node_modules/${name}`));
-  for (const [name, text] of Object.entries(files)) fs.writeFileSync(at(name), text);
-  if (row) new Database(at("app.db")).exec(`CREATE TABLE t AS SELECT '${row}' AS v`).close();
-  const start = (settings = {}, args = [...PRELOAD, Object.keys(files)[0]]) => {
-    const env = { ...process.env, NORNICDB_SQLITE_FILE: "./app.db", ...settings };
-    const child = spawn(process.execPath, args, { cwd, env });
-    const output = { out: "", err: "" };
-    child.stdout.on("data", (data) => (output.out += data));
-    child.stderr.on("data", (data) => (output.err += data));
-    const exited = once(child, "close").then(([code, signal]) => ({
-      exit: signal ?? code,
-      ...output,
-    }));
-    const stop = (signal?: NodeJS.Signals) => {
-      child.kill(signal);
-      return exited;
-    };
-    onTestFinished(async () => void (await stop()));
-    const prints = async (text: string) => {
-      await until(text, () => child.exitCode !== null || (output.out + output.err).includes(text));
-      expect(output.out + output.err).toContain(text);
-    };
-    return { exited, stop, prints };
-  };
-  return { at, start, run: (...args: Parameters<typeof start>) => start(...args).exited };
-}
 
 it("AF-2 adopts the file once, leaves it unchanged, and exits after the application's last write", async () => {
   const app = project(
@@ -151,22 +108,6 @@ it("lets a transaction return a promise only if the application's own driver doe
     `module.exports = class extends require("better-sqlite3") { transaction(body) { return body; } };`,
   );
   expect(await app.run()).toEqual({ exit: 0, out: "TypeError\nrows 1\n", err: "" });
-});
-
-it("serves the child of a launcher, and refuses a second process and a worker", async () => {
-  const app = project({
-    "launcher.cjs": `require("child_process").fork("app.cjs");`,
-    "app.cjs": `${OPEN} const second = require.resolve("./second.cjs");
-      require("child_process").fork(second, { cwd: "node_modules" })
-        .on("exit", () => new (require("worker_threads").Worker)(second));`,
-    "second.cjs": `try { require("better-sqlite3")(__dirname + "/app.db"); }
-      catch (error) { console.log(error.code, error.message); }`,
-  });
-  expect(await app.run()).toEqual({
-    exit: 0,
-    err: "",
-    out: expect.stringMatching(/^SQLITE_CANTOPEN .*process.*\nSQLITE_CANTOPEN .*worker thread/),
-  });
 });
 
 it.each([

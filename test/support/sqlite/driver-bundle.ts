@@ -17,7 +17,15 @@ export function startDrivers(
   realSqlite3: string,
 ) {
   const { config, origins } = loadSettings({ env });
-  const { node, close } = startDriverNode(config, checkDefinition({}), { logger, origins });
+  const sharesBarriers = origins.get("cluster.read_consistency")?.source === "default";
+  const settings = {
+    config,
+    definition: checkDefinition({}),
+    logger,
+    sharesBarriers,
+    warnings: [],
+  };
+  const { node, close } = startDriverNode({ dataDir: config.dataDir, file: "", logger, settings });
   const nodeOf = (file: string) => (isReplicated(file) ? node : undefined);
   const sqlite3 = sqlite3Module(nodeOf, () => createRequire(import.meta.url)(realSqlite3));
   return { node, close, sqlite3, Database: betterSqlite3Module(nodeOf) };

@@ -1,63 +1,63 @@
-import { existsSync } from "node:fs";
-import type { Logger } from "../../../runtime/index.js";
-import type { SqliteNode } from "../../database.js";
-import type { ReadPass } from "../../remote/reader-permit.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
+import type { ConnectionOptions } from "../../session/types.js";
 import { closedError } from "../../thread.js";
 import type { SqlParams } from "../../values.js";
-import { DRIVER_LIMITS } from "../limits.js";
-import type { DriverCalls, HandleOptions, SessionResponse } from "../protocol.js";
+import type {
+  DriverCalls,
+  DriverPass,
+  HandleOptions,
+  SavedSession,
+  SessionResponse,
+  StatementRequest,
+} from "../protocol.js";
 import { acrossOutage } from "./outage.js";
 import { DriverSession } from "./session.js";
 import { ThreadLock } from "./thread-lock.js";
 
-interface ServerDeps {
-  readonly node: SqliteNode;
-  /** Settles when the node has started. */
-  readonly started: Promise<unknown>;
-  readonly logger: Logger;
-  /** The path that the application opens. */
-  readonly from: string | undefined;
-  /** A barrier in addition to that of the read level. */
-  readonly beforeRead: (() => Promise<void>) | undefined;
+export interface ServerDeps {
+  readonly connectionDeps: ConnectionDeps;
+  /** The options of every write. */
+  readonly write?: ConnectionOptions["write"];
+  /** Waits for the node's setup. Rejects if the handle must not open. */
+  beforeOpen(options: HandleOptions): Promise<void>;
+  passBarrier(needsMemory: boolean, level: "LEADER" | undefined): Promise<DriverPass>;
+  /** Called before the client learns the result of a statement. */
+  afterStatement(): void;
 }
 
-/** In the node's thread: serves the handles of the drivers. */
-export class DriverServer implements DriverCalls {
+/** In the node's thread: serves the handles of one thread of the application. */
+export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "stop"> {
   readonly #deps: ServerDeps;
-  readonly #connectionDeps: ConnectionDeps;
   readonly #lock: ThreadLock;
   readonly #sessions = new Map<number, DriverSession>();
-  #ready: Promise<void> | undefined;
-  #hasOpened = false;
-  #isStopping = false;
+  #isClosed = false;
 
   constructor(deps: ServerDeps) {
-    const shared = deps.node.connectionDeps;
     this.#deps = deps;
-    this.#lock = new ThreadLock(shared);
-    this.#connectionDeps = {
-      ...shared,
-      resolveMs: DRIVER_LIMITS.outageTimeouts * shared.commitTimeoutMs,
-      async withReaders(options, read) {
-        await deps.beforeRead?.();
-        return shared.withReaders(options, read);
-      },
-    };
+    this.#lock = new ThreadLock(deps.connectionDeps);
   }
 
-  async open(handle: number, options: HandleOptions): Promise<void> {
-    this.#ready ??= this.#awaitSetup();
-    await this.#ready;
-    if (options.mustExist && !(await this.#exists()))
-      throw new Error("the database is empty, and this mode does not create it");
-    this.#hasOpened = true;
-    this.#sessions.set(handle, new DriverSession(this.#connectionDeps, this.#lock, options));
+  async open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void> {
+    const { connectionDeps, beforeOpen, write } = this.#deps;
+    await beforeOpen(options);
+    if (this.#isClosed) throw closedError();
+    const session = new DriverSession(connectionDeps, this.#lock, options, write);
+    if (saved !== undefined) session.resume(saved);
+    this.#sessions.set(handle, session);
   }
 
   execute(handle: number, sql: string, params: SqlParams): Promise<SessionResponse> {
-    return this.#session(handle).execute(sql, params);
+    return this.#session(handle).execute(sql, params).finally(this.#deps.afterStatement);
+  }
+
+  async executeAs(
+    request: StatementRequest,
+    ...args: Parameters<DriverCalls["execute"]>
+  ): Promise<SessionResponse> {
+    const session = this.#session(args[0]);
+    session.request = request;
+    return { ...(await this.execute(...args)), saved: session.save() };
   }
 
   describe(handle: number, sql: string): Promise<SessionResponse> {
@@ -69,56 +69,21 @@ export class DriverServer implements DriverCalls {
     this.#sessions.delete(handle);
   }
 
-  barrier(needsMemory: boolean, level?: "LEADER"): Promise<ReadPass> {
-    const deps = this.#connectionDeps;
-    const mayWait = (): boolean => !this.#isStopping;
-    const pass = async (): Promise<ReadPass> => {
-      await this.#deps.beforeRead?.();
-      return this.#deps.node.passBarrier({ level }, needsMemory);
-    };
+  barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass> {
+    const { connectionDeps: deps, passBarrier } = this.#deps;
+    const mayWait = (): boolean => !this.#isClosed;
+    const pass = (): Promise<DriverPass> => passBarrier(needsMemory, level);
     return acrossOutage(deps, mayWait, () => whileApplying(deps, mayWait, pass));
   }
 
-  async ping(): Promise<void> {}
-
-  async stop(): Promise<void> {
-    this.#isStopping = true;
-    const closed = [...this.#sessions.keys()].map((handle) => this.close(handle));
-    await Promise.all([...closed, this.#deps.node.close()]);
-  }
-
-  /** Some programs create their schema only after an open has failed. */
-  async #exists(): Promise<boolean> {
-    const { node, from } = this.#deps;
-    if (this.#hasOpened || (from !== undefined && existsSync(from))) return true;
-    await this.barrier(false);
-    return (await node.query("SELECT 1 FROM sqlite_schema LIMIT 1")).length > 0;
+  async closeAll(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#sessions.keys()].map((handle) => this.close(handle)));
   }
 
   #session(handle: number): DriverSession {
     const session = this.#sessions.get(handle);
     if (session === undefined) throw closedError();
     return session;
-  }
-
-  async #awaitSetup(): Promise<void> {
-    const { node, started, logger } = this.#deps;
-    const { timers } = this.#connectionDeps;
-    const warn = (): void => {
-      cancel = timers.after(DRIVER_LIMITS.setupWarningMs, warn);
-      try {
-        const reason = node.pendingSetup();
-        if (reason)
-          logger.log(
-            "warn",
-            "sqlite_open_waiting",
-            `[sqlite] The application waits, because ${reason}`,
-          );
-      } catch {
-        // The setup has failed, which `ready` reports.
-      }
-    };
-    let cancel = timers.after(DRIVER_LIMITS.setupWarningMs, warn);
-    await started.then(() => node.ready()).finally(() => cancel());
   }
 }

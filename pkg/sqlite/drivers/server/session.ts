@@ -3,18 +3,29 @@ import { fromRejection, sqliteCodeOf } from "../../errors.js";
 import { lostTransaction } from "../../gate/protocol.js";
 import { toFailure } from "../../remote/protocol.js";
 import { ReplicatedConnection } from "../../session/connection.js";
-import { parseControl } from "../../session/control.js";
+import { type Control, parseControl } from "../../session/control.js";
 import type { ConnectionDeps } from "../../session/deps.js";
-import type { ConnectionResult } from "../../session/types.js";
+import type { ConnectionOptions, ConnectionResult, SavedTransaction } from "../../session/types.js";
 import { classify } from "../../sql/classify.js";
 import type { SqlParams } from "../../values.js";
-import type { HandleOptions, SessionResponse, SessionState } from "../protocol.js";
+import { unknownOutcome } from "../errors.js";
+import type {
+  HandleOptions,
+  SavedSession,
+  SessionResponse,
+  SessionState,
+  StatementRequest,
+} from "../protocol.js";
 import { acrossOutage, isRefusal } from "./outage.js";
+import { hasCommitted } from "./resolve-commit.js";
 import type { LockHolder, ThreadLock } from "./thread-lock.js";
 
 /** In the node's thread: the connection of one handle, which sends one call at a time. */
 export class DriverSession implements LockHolder {
+  /** Identifies the next statement, if the client chooses the request ids. */
+  request: StatementRequest | undefined;
   readonly #deps: ConnectionDeps;
+  readonly #write: ConnectionOptions["write"];
   readonly #lock: ThreadLock;
   readonly #options: HandleOptions;
   readonly #connection: ReplicatedConnection;
@@ -24,12 +35,18 @@ export class DriverSession implements LockHolder {
   #idleSinceMs: number | undefined;
   #yielding: Promise<void> | undefined;
 
-  constructor(deps: ConnectionDeps, lock: ThreadLock, options: HandleOptions) {
+  constructor(
+    deps: ConnectionDeps,
+    lock: ThreadLock,
+    options: HandleOptions,
+    write?: ConnectionOptions["write"],
+  ) {
     const { isReadOnly, busyMs, hasForeignKeys } = options;
     this.#deps = deps;
+    this.#write = write;
     this.#lock = lock;
     this.#options = options;
-    this.#connection = new ReplicatedConnection(deps, { isReadOnly });
+    this.#connection = new ReplicatedConnection(deps, { isReadOnly, write });
     this.#connection.restore({
       ...this.#connection.save(),
       busyMs,
@@ -38,7 +55,21 @@ export class DriverSession implements LockHolder {
   }
 
   execute(sql: string, params: SqlParams): Promise<SessionResponse> {
-    return this.#respond(() => this.#execute(sql, params));
+    const { request } = this;
+    return this.#respond(() =>
+      request?.isRepeated ? this.#repeat(sql, params, request) : this.#execute(sql, params),
+    );
+  }
+
+  save(): SavedSession {
+    return { connection: this.#connection.save(), transaction: this.#connection.transaction };
+  }
+
+  /** Continues the session of a node that has gone. */
+  resume({ connection, transaction }: SavedSession): void {
+    this.#connection.restore(connection);
+    const failure = fromRejection(lostTransaction("the node's process has ended"));
+    if (transaction !== undefined) this.#connection.reopen(failure, transaction);
   }
 
   describe(sql: string): Promise<SessionResponse> {
@@ -72,6 +103,32 @@ export class DriverSession implements LockHolder {
     } finally {
       this.#idleSinceMs = this.#deps.clock.monotonicMs();
       this.#releaseIfUnused();
+    }
+  }
+
+  /** DL-1: runs a statement that the previous node may have committed. */
+  async #repeat(
+    sql: string,
+    params: SqlParams,
+    { id }: StatementRequest,
+  ): Promise<ConnectionResult> {
+    const control = parseControl(sql);
+    const { transaction } = this.#connection;
+    if (transaction !== undefined && commits(control, transaction)) {
+      const resolved = hasCommitted(this.#deps, { ...this.#write, requestId: id });
+      const isCommitted = await resolved.catch(async (error: unknown) => {
+        await this.#connection.execute("COMMIT").catch(() => {});
+        throw error;
+      });
+      // This only ends the session's record of the transaction.
+      if (isCommitted) return this.#connection.execute("ROLLBACK");
+    }
+    try {
+      return await this.#execute(sql, params);
+    } catch (error) {
+      const isWrite = transaction === undefined && !control && !classify(sql).isReadOnly;
+      // A refusal of this attempt says nothing about the first one.
+      throw isWrite && isRefusal(error) ? unknownOutcome(error) : error;
     }
   }
 
@@ -117,7 +174,7 @@ export class DriverSession implements LockHolder {
     return acrossOutage(
       this.#deps,
       () => connection.isAutocommit === isAutocommit,
-      () => connection.execute(sql, params),
+      () => connection.execute(sql, params, this.request?.id),
     );
   }
 
@@ -145,4 +202,9 @@ export class DriverSession implements LockHolder {
       lastInsertRowid: BigInt(lastInsertRowid),
     };
   }
+}
+
+function commits(control: Control | undefined, { mode, savepoints }: SavedTransaction): boolean {
+  if (control?.kind !== "release") return control?.kind === "commit";
+  return mode === "savepoint" && savepoints.lastIndexOf(control.name) === 0;
 }

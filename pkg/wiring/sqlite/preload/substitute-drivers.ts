@@ -6,14 +6,16 @@ import type * as Substitutes from "./substitutes.js";
 const BETTER_SQLITE3 = /[\\/]better-sqlite3[\\/]lib[\\/](index|(linux|darwin|win32)\w*-\w+)\.js$/;
 const SQLITE3 = /[\\/]sqlite3[\\/]lib[\\/]sqlite3\.js$/;
 
+const load = createRequire(import.meta.url);
+
+/** A process that loads no driver and does not listen, such as npm, loads nothing else of this package. */
+export const substitutes = (): typeof Substitutes => load("./driver-substitutes.js");
+
 /**
  * Replaces the exports of each copy of a driver when it has loaded. Both are CommonJS packages, which
  * Node.js runs in `Module.prototype._compile` for `import` too. That needs no loader thread.
  */
 export function substituteDrivers(): void {
-  const load = createRequire(import.meta.url);
-  // A process that loads no driver, such as npm, loads nothing else of this package.
-  const substitutes = (): typeof Substitutes => load("./driver-substitutes.js");
   const substitute = (module: Module): void => {
     if (BETTER_SQLITE3.test(module.filename))
       module.exports = substitutes().forBetterSqlite3(module.exports);

@@ -1,12 +1,15 @@
 /** Warns if a preloaded application does not open the replicated file, as with a mistyped path. */
 
 import { subscribe } from "node:diagnostics_channel";
+import { existsSync, statSync } from "node:fs";
 import { afterIfRunning, writeStandardError } from "../../../runtime/node/host-process.js";
+import { fromStartDirectory } from "./start-directory.js";
 
 const WAIT_MS = 30_000;
 const LISTED_FILES_MAX = 5;
 
 const otherFiles = new Set<string>();
+const seen = { hasDriver: false, hasListened: false, hasChildren: false };
 
 /** Sets a variable that children inherit, because they need not open the file too. */
 export function recordReplicatedOpen(): void {
@@ -17,16 +20,22 @@ export function recordOtherOpen(file: string): void {
   if (otherFiles.size < LISTED_FILES_MAX) otherFiles.add(file);
 }
 
+export function recordDriver(): void {
+  seen.hasDriver = true;
+}
+
+export function recordListening(): void {
+  seen.hasListened = true;
+}
+
 export function warnUnlessOpened(): void {
-  let hasChildren = false;
   let hasWarned = false;
-  subscribe("child_process", () => {
-    hasChildren = true;
-  });
+  for (const channel of ["child_process", "worker_threads"])
+    subscribe(channel, () => {
+      seen.hasChildren = true;
+    });
   const check = (): void => {
-    // A launcher such as npm leaves the file, and this warning, to its child.
-    const isLauncher = hasChildren && otherFiles.size === 0;
-    if (hasWarned || isLauncher || process.env.NORNIC_SQLITE_OPENED) return;
+    if (hasWarned || process.env.NORNIC_SQLITE_OPENED || !isSuspect()) return;
     hasWarned = true;
     const file = process.env.NORNICDB_SQLITE_FILE || "the replicated file";
     const others = otherFiles.size > 0 ? ` It has opened ${[...otherFiles].join(", ")}.` : "";
@@ -36,4 +45,25 @@ export function warnUnlessOpened(): void {
   };
   afterIfRunning(WAIT_MS, check);
   process.once("exit", check);
+}
+
+function isSuspect(): boolean {
+  if (otherFiles.size > 0 || wasWrittenDirectly()) return true;
+  // A launcher such as npm leaves the file, and this warning, to its child.
+  if (!seen.hasListened) return !seen.hasChildren;
+  // A service that has loaded its driver may open the file at its first request.
+  const { workers = {} } = process.getBuiltinModule("node:cluster") as { workers?: object };
+  return !seen.hasDriver && Object.keys(workers).length === 0;
+}
+
+/** It is not read, because closing a descriptor would release the locks of the program that has it. */
+function wasWrittenDirectly(): boolean {
+  const given = process.env.NORNICDB_SQLITE_FILE;
+  const file = given && fromStartDirectory(given);
+  if (!file || existsSync(`${file}.adopted`)) return false;
+  const startMs = Date.now() - process.uptime() * 1_000;
+  return [file, `${file}-wal`].some((one) => {
+    const stats = statSync(one, { throwIfNoEntry: false });
+    return stats !== undefined && stats.size > 0 && stats.mtimeMs > startMs;
+  });
 }

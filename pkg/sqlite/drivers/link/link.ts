@@ -1,0 +1,254 @@
+import { type Deferred, deferred } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import type { Cancel, Timers } from "../../../runtime/index.js";
+import { type Response, toFailure, unwrap } from "../../remote/protocol.js";
+import { parseControl } from "../../session/control.js";
+import { classify } from "../../sql/classify.js";
+import { unknownOutcome } from "../errors.js";
+import { DRIVER_LIMITS } from "../limits.js";
+import type {
+  DriverCall,
+  HandleOptions,
+  SavedSession,
+  SessionResponse,
+  SessionState,
+  StatementRequest,
+} from "../protocol.js";
+
+/** The connection ended before the response. The node may have run the call. */
+export const LOST: unique symbol = Symbol("connection lost");
+
+export interface NodeConnection {
+  /** Such a node cannot end before its client. */
+  readonly isInProcess: boolean;
+  call(...call: DriverCall): Promise<Response | typeof LOST>;
+  close(): Promise<void>;
+}
+
+export interface ConnectionEvents {
+  onNotification(kind: "recall" | "probe"): void;
+  /** @param refusal - the node has failed to start */
+  onLost(refusal?: unknown): void;
+}
+
+export interface LinkDeps {
+  readonly timers: Timers;
+  /** A prefix of request ids that no other client has. */
+  readonly clientId: string;
+  /**
+   * Connects to the machine's node, or starts it.
+   * @returns undefined if there is none at present
+   * @throws the reason why this client cannot use or start it
+   */
+  connect(events: ConnectionEvents): Promise<NodeConnection | undefined>;
+  /** Explains why there is no node. */
+  absence(): ReplicationError;
+  notify(kind: "recall" | "probe" | "disconnected"): void;
+}
+
+type Phase =
+  | { readonly name: "connecting"; readonly attempt: Promise<void> }
+  /** No node runs. Calls wait for one, unless there is a refusal. */
+  | { readonly name: "waiting"; readonly cancel: Cancel }
+  | { readonly name: "connected"; readonly connection: NodeConnection }
+  | { readonly name: "stopped" };
+
+/** What a new node needs to continue a handle. */
+interface Handle {
+  readonly options: HandleOptions;
+  state: SessionState;
+  saved: SavedSession | undefined;
+  /** The connection on which it is open. */
+  connection: NodeConnection;
+}
+
+/**
+ * Keeps the handles of one thread usable while the machine's node moves between processes.
+ *
+ * DL-1: each statement carries a request id, and is repeated under it on the next node, so a write or
+ * a commit takes effect once. A transaction that was open is lost, and no statement of it commits.
+ */
+export class DriverLink {
+  readonly #deps: LinkDeps;
+  readonly #handles = new Map<number, Handle>();
+  /** The calls that wait for a connection. */
+  readonly #waiting = new Set<Deferred<void>>();
+  #phase: Phase;
+  /** Why the last attempt has failed, if waiting would not help. */
+  #refusal: { readonly error: unknown } | undefined;
+  #attempts = 0;
+  #requests = 0;
+  #isListening = false;
+
+  constructor(deps: LinkDeps) {
+    this.#deps = deps;
+    this.#phase = this.#startAttempt();
+  }
+
+  /** Never rejects. */
+  call(...[method, args]: DriverCall): Promise<Response> {
+    const phase = this.#phase;
+    if (method === "stop") return this.#stop().then(() => ({}), toFailure);
+    if (method === "listening") this.#isListening = true;
+    const isDirect =
+      phase.name === "connected" && phase.connection.isInProcess && this.#handles.size === 0;
+    if (isDirect) return phase.connection.call(method, args) as Promise<Response>;
+    return this.#callResumably(method, args).catch(toFailure);
+  }
+
+  async #callResumably(...[method, args]: DriverCall): Promise<Response> {
+    const id = args[0] as number;
+    if (method === "execute" || method === "describe") return this.#callSession(method, args);
+    if (method === "close" || method === "alive") {
+      if (method === "close") this.#handles.delete(id);
+      if (this.#phase.name === "connected") await this.#phase.connection.call(method, args);
+      return {};
+    }
+    for (;;) {
+      const connection = await this.#connection();
+      const response = await connection.call(method, args);
+      if (response === LOST) continue;
+      if (method === "open" && response.failure === undefined && !connection.isInProcess) {
+        const options = args[1] as HandleOptions;
+        this.#handles.set(id, { options, state: NEW_STATE, saved: undefined, connection });
+      }
+      return response;
+    }
+  }
+
+  async #callSession(method: "execute" | "describe", args: readonly unknown[]): Promise<Response> {
+    const [id, sql] = args as [number, string];
+    const handle = this.#handles.get(id);
+    this.#requests += 1;
+    const request = { id: `${this.#deps.clientId}${this.#requests}`, isRepeated: false };
+    try {
+      for (;;) {
+        const connection = await this.#connection();
+        if (handle === undefined) return (await connection.call(method, args)) as Response;
+        if (handle.connection !== connection && !(await reopen(id, handle, connection))) continue;
+        const response = await (method === "execute"
+          ? connection.call("executeAs", [request, ...args])
+          : connection.call(method, args));
+        request.isRepeated = method === "execute";
+        if (response === LOST) continue;
+        if (response.failure !== undefined) return response;
+        const { saved = handle.saved, ...value } = response.value as SessionResponse;
+        Object.assign(handle, { saved, state: value.state });
+        return { value };
+      }
+    } catch (error) {
+      if (handle === undefined) throw error;
+      return { value: withoutNode(handle, method === "execute" ? sql : "", request, error) };
+    }
+  }
+
+  async #connection(): Promise<NodeConnection> {
+    const { timers, absence } = this.#deps;
+    let woken = deferred();
+    let isLate = false;
+    let cancel: Cancel | undefined;
+    try {
+      for (;;) {
+        const phase = this.#phase;
+        if (phase.name === "connected") return phase.connection;
+        if (phase.name === "stopped") throw new ReplicationError("CLOSED", "the node has stopped");
+        if (this.#refusal !== undefined) throw this.#refusal.error;
+        // An attempt that starts the node takes as long as the node needs to open its files.
+        if (isLate && phase.name === "waiting") throw absence();
+        cancel ??= timers.after(DRIVER_LIMITS.connectMs, () => {
+          isLate = true;
+          woken.resolve();
+        });
+        woken = deferred();
+        this.#waiting.add(woken);
+        await woken.promise;
+        this.#waiting.delete(woken);
+      }
+    } finally {
+      cancel?.();
+    }
+  }
+
+  #enter(phase: Phase): void {
+    this.#phase = phase;
+    for (const woken of this.#waiting) woken.resolve();
+  }
+
+  #startAttempt(): Phase {
+    return { name: "connecting", attempt: this.#attempt() };
+  }
+
+  async #attempt(): Promise<void> {
+    let connection: NodeConnection | undefined;
+    let isLost = false;
+    const onLost = (refusal?: unknown): void => {
+      isLost = true;
+      if (refusal !== undefined) this.#refusal = { error: refusal };
+      if (this.#phase.name !== "connected" || this.#phase.connection !== connection) return;
+      this.#deps.notify("disconnected");
+      this.#attempts = 0;
+      this.#enter(this.#startAttempt());
+    };
+    try {
+      connection = await this.#deps.connect({ onLost, onNotification: this.#deps.notify });
+    } catch (error) {
+      this.#refusal = { error };
+    }
+    if (this.#phase.name === "stopped") return connection?.close();
+    if (connection === undefined || isLost) return this.#enter(this.#wait());
+    this.#refusal = undefined;
+    this.#enter({ name: "connected", connection });
+    if (this.#isListening) void connection.call("listening", []);
+  }
+
+  #wait(): Phase {
+    const { connectMs, connectPollMs, reconnectPollMs } = DRIVER_LIMITS;
+    this.#attempts += 1;
+    const isRecent = this.#refusal === undefined && this.#attempts < connectMs / connectPollMs;
+    const delayMs = isRecent || this.#waiting.size > 0 ? connectPollMs : reconnectPollMs;
+    const cancel = this.#deps.timers.after(delayMs, () => this.#enter(this.#startAttempt()));
+    return { name: "waiting", cancel };
+  }
+
+  async #stop(): Promise<void> {
+    const phase = this.#phase;
+    this.#enter({ name: "stopped" });
+    if (phase.name === "waiting") phase.cancel();
+    else if (phase.name === "connecting") await phase.attempt;
+    else if (phase.name === "connected") await phase.connection.close();
+  }
+}
+
+const NEW_STATE: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
+
+/** @returns false if this connection is lost too */
+async function reopen(id: number, handle: Handle, connection: NodeConnection): Promise<boolean> {
+  const options = { ...handle.options, mustExist: false };
+  const response = await connection.call("open", [id, options, handle.saved]);
+  if (response === LOST) return false;
+  unwrap(response);
+  handle.connection = connection;
+  return true;
+}
+
+/** Responds in place of a node that has not come back. A library can still end its transaction. */
+function withoutNode(
+  handle: Handle,
+  sql: string,
+  { isRepeated }: StatementRequest,
+  cause: unknown,
+): SessionResponse {
+  const kind = parseControl(sql)?.kind;
+  const wasOpen = handle.state.transaction !== "none";
+  const ends = kind === "commit" || kind === "rollback";
+  if (ends && handle.saved) handle.saved = { ...handle.saved, transaction: undefined };
+  handle.state = { ...handle.state, transaction: wasOpen && !ends ? "failed" : "none" };
+  const { state } = handle;
+  if (wasOpen && (kind === "rollback" || kind === "rollback to"))
+    return { value: { ...state, columns: [], rows: [] }, state };
+  const mayCommit = wasOpen
+    ? kind === "commit" || kind === "release"
+    : kind === undefined && isRepeated && !classify(sql).isReadOnly;
+  const error = isRepeated && mayCommit ? unknownOutcome(cause) : cause;
+  return { ...toFailure(error), state } as SessionResponse;
+}

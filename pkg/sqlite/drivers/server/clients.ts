@@ -1,0 +1,167 @@
+import { once } from "../../../base/index.js";
+import type { ApplyOptions } from "../../../replication/replicator.js";
+import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
+import { invalid } from "../../errors.js";
+import { type Response, toFailure } from "../../remote/protocol.js";
+import { DRIVER_LIMITS } from "../limits.js";
+import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
+import type { DriverCall } from "../protocol.js";
+import { DriverServer, type ServerDeps } from "./server.js";
+
+/** One start of a command by `run`, with all its processes. */
+export interface Launch {
+  readonly env: Readonly<Record<string, string>>;
+  /** Refuses its processes, closes their sessions, and resolves when their calls have ended. */
+  end(): Promise<void>;
+}
+
+/** The main thread of a client's process. */
+export interface ClientInfo {
+  readonly pid: number;
+  readonly launch: Launch | undefined;
+  readonly isListening: boolean;
+  /** How long its event loop has not responded. A wait for the node does not count. */
+  readonly blockedMs: number;
+}
+
+/** The way to a client's thread. */
+export interface ClientPeer {
+  readonly isInProcess: boolean;
+  notify(kind: "recall" | "probe"): void;
+  disconnect(): void;
+}
+
+export interface Client {
+  /** Never rejects. */
+  call(...call: DriverCall): Promise<Response>;
+  /** Rolls back its transactions. */
+  close(): Promise<void>;
+}
+
+interface ClientsDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
+  readonly random: Random;
+  /** The variables of every launch. */
+  readonly env: Readonly<Record<string, string>>;
+  serverDeps(isInProcess: boolean): ServerDeps;
+}
+
+interface Entry extends Client {
+  readonly hello: Hello;
+  readonly peer: ClientPeer;
+  isListening: boolean;
+  /** Probes in a row that it has not answered. */
+  missedProbes: number;
+  /** The calls that run, and whether one has started since the last probe. */
+  calls: number;
+  hasNewCall: boolean;
+}
+
+/** The threads and processes that use the node's drivers. */
+export class LocalClients {
+  readonly #deps: ClientsDeps;
+  readonly #entries = new Set<Entry>();
+  readonly #launches = new Map<string, { launch: Launch; write: ApplyOptions | undefined }>();
+  #cancelProbes: Cancel | undefined;
+
+  constructor(deps: ClientsDeps) {
+    this.#deps = deps;
+  }
+
+  /** @param write - the options of every write of the launch, such as its term */
+  launch(write?: ApplyOptions): Launch {
+    const id = Buffer.from(this.#deps.random.bytes(12)).toString("hex");
+    const launch: Launch = {
+      env: { ...this.#deps.env, [LAUNCH_VARIABLE]: id },
+      end: () => {
+        this.#launches.delete(id);
+        return this.#close((entry) => entry.hello.launch === id);
+      },
+    };
+    this.#launches.set(id, { launch, write });
+    return launch;
+  }
+
+  /** @throws ReplicationError `INVALID` if the client's launch has ended */
+  add(hello: Hello, peer: ClientPeer): Client {
+    const launched = hello.launch === undefined ? undefined : this.#launches.get(hello.launch);
+    if (hello.launch !== undefined && launched === undefined)
+      throw invalid("this process belongs to an instance that `run` has ended, and cannot write");
+    const deps = this.#deps.serverDeps(peer.isInProcess);
+    const server = new DriverServer({ ...deps, write: launched?.write });
+    const entry: Entry = {
+      hello,
+      peer,
+      isListening: false,
+      missedProbes: 0,
+      calls: 0,
+      hasNewCall: false,
+      call: (method, args) => respond(entry, server, method, args),
+      close: once(() => server.closeAll().finally(() => this.#entries.delete(entry))),
+    };
+    this.#entries.add(entry);
+    if (hello.isMainThread && this.#cancelProbes === undefined) this.#scheduleProbes();
+    return entry;
+  }
+
+  list(): ClientInfo[] {
+    return [...this.#entries]
+      .filter(({ hello }) => hello.isMainThread)
+      .map(({ hello, isListening, missedProbes }) => ({
+        pid: hello.pid,
+        launch: this.#launches.get(hello.launch ?? "")?.launch,
+        isListening,
+        blockedMs: Math.max(missedProbes - 1, 0) * DRIVER_LIMITS.probeMs,
+      }));
+  }
+
+  /** Tells the other processes to close their connections to the file, without waiting for them. */
+  recall(): void {
+    for (const { peer } of this.#entries) if (!peer.isInProcess) peer.notify("recall");
+  }
+
+  /** Disconnects every client, so that none takes the errors of a stopping node for an outcome. */
+  close(): Promise<void> {
+    this.#cancelProbes?.();
+    this.#launches.clear();
+    return this.#close(() => true);
+  }
+
+  async #close(matches: (entry: Entry) => boolean): Promise<void> {
+    const entries = [...this.#entries].filter(matches);
+    for (const { peer } of entries) peer.disconnect();
+    await Promise.all(entries.map((entry) => entry.close()));
+  }
+
+  /** Counted in timer intervals, so that a pause of this thread does not look like a blocked client. */
+  #scheduleProbes(): void {
+    this.#cancelProbes = this.#deps.timers.after(DRIVER_LIMITS.probeMs, () => {
+      for (const entry of this.#entries) {
+        if (!entry.hello.isMainThread) continue;
+        const waitsForNode = entry.calls > 0 && !entry.hasNewCall;
+        entry.hasNewCall = false;
+        if (entry.missedProbes === 0) entry.peer.notify("probe");
+        if (entry.missedProbes === 0 || !waitsForNode) entry.missedProbes += 1;
+      }
+      this.#scheduleProbes();
+    });
+  }
+}
+
+async function respond(
+  entry: Entry,
+  server: DriverServer,
+  ...[method, args]: DriverCall
+): Promise<Response> {
+  if (method === "alive") entry.missedProbes = 0;
+  if (method === "listening") entry.isListening = true;
+  if (method === "alive" || method === "listening" || method === "stop") return {};
+  entry.calls += 1;
+  entry.hasNewCall = true;
+  try {
+    return { value: await Reflect.apply(server[method], server, args) };
+  } catch (error) {
+    return toFailure(error);
+  } finally {
+    entry.calls -= 1;
+  }
+}

@@ -1,0 +1,66 @@
+import type { Config, Environment, LoadedConfig } from "../../config/index.js";
+import type { Logger } from "../../runtime/index.js";
+import { pinoLogger } from "../../runtime/node/logger.js";
+import { type CheckedDefinition, checkDefinition } from "../../sqlite/definition.js";
+import { invalid } from "../../sqlite/errors.js";
+import { SQLITE_KIND } from "../kinds/sqlite.js";
+import { loadApplicationSettings } from "../settings/application-settings.js";
+import { toConfig } from "../settings/config-sources.js";
+import { clientVariables } from "./preload/client-variables.js";
+import { fromStartDirectory, START_DIRECTORY } from "./preload/start-directory.js";
+import { standardErrorLogger } from "./standard-error-logger.js";
+
+export interface ApplicationSettings {
+  readonly config: Config;
+  readonly definition: CheckedDefinition;
+  readonly logger: Logger;
+  /** No read level is set, so the reads of one synchronous run may share a barrier. */
+  readonly sharesBarriers: boolean;
+  /** Those about the settings. Only the process that starts the node logs them. */
+  readonly warnings: readonly Parameters<Logger["log"]>[];
+}
+
+/**
+ * The settings of the node behind `sqlite_file`, with absolute paths.
+ * @throws ConfigError with every invalid setting
+ */
+export function applicationSettings(env: Environment): ApplicationSettings {
+  const loaded = loadApplicationSettings({ env }, START_DIRECTORY);
+  const { sqliteFile, dataDir } = loaded.config;
+  if (sqliteFile === undefined)
+    throw invalid("NORNICDB_SQLITE_FILE is not set: set it to the file that the application opens");
+  const warnings: Parameters<Logger["log"]>[] = [];
+  const collector: Logger = { log: (...line) => void warnings.push(line), child: () => collector };
+  if (loaded.dataDirWarning) collector.log("warn", "configuration_doubtful", loaded.dataDirWarning);
+  // `toConfig` would report the log level as unused.
+  const { NORNICDB_LOG_LEVEL: _level, ...others } = env;
+  const sources = { env: others, settings: { data_dir: dataDir }, logger: collector };
+  const from = fromStartDirectory(sqliteFile);
+  return {
+    config: forNode(toConfig(sources, SQLITE_KIND)),
+    definition: { ...checkDefinition({ from }), isApplicationFile: true },
+    logger: loggerOf(loaded),
+    sharesBarriers: loaded.origins.get("cluster.read_consistency")?.source === "default",
+    warnings,
+  };
+}
+
+/** The variables of a process that uses the running node, and never starts one. */
+export function clientEnvironment({
+  config,
+  definition,
+}: Pick<ApplicationSettings, "config" | "definition">): Record<string, string> {
+  return clientVariables({ dataDir: config.dataDir, file: definition.from ?? "" });
+}
+
+/** Makes the directories absolute. A node warns of `sqliteFile`, which only this module uses. */
+function forNode({ sqliteFile: _used, ...config }: Config): Config {
+  const cluster = { ...config.cluster, dataDir: fromStartDirectory(config.cluster.dataDir) };
+  return { ...config, cluster, dataDir: fromStartDirectory(config.dataDir) };
+}
+
+/** Both loggers write synchronously, because the application's thread blocks while it waits. */
+function loggerOf({ config, origins }: LoadedConfig): Logger {
+  if (origins.get("log.level")?.source === "default") return standardErrorLogger();
+  return pinoLogger({ level: config.log.level }).logger;
+}

@@ -1,0 +1,10 @@
+import type { Logger } from "../../runtime/index.js";
+import { writeStandardError } from "../../runtime/node/host-process.js";
+import { warningLogger } from "../../runtime/node/warning-logger.js";
+
+/** The warnings of a node in a process whose event loop may be blocked. */
+export function standardErrorLogger(): Logger {
+  return warningLogger((message, { code, detail }) =>
+    writeStandardError(`nornic-replication: [${code}] ${message}${detail ? ` ${detail}` : ""}\n`),
+  );
+}
