@@ -87,6 +87,8 @@ export interface AdminService {
   health(): Promise<Health>;
   /** Undefined unless the node hosts an unmodified application. */
   application(): ApplicationStatus | undefined;
+  /** Whether the members that the node's read level needs are available. */
+  canRead(health: Health): Promise<boolean>;
   /**
    * The leader's health report, which covers all members. Falls back to this node's if the leader
    * does not respond.

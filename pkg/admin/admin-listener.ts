@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { byteBudget, once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
@@ -9,6 +10,7 @@ import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
 import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import type { AdminExtension } from "./http/admin-server.js";
+import type { HttpServer } from "./http/listener.js";
 import { authenticationOf } from "./listeners/authentication.js";
 import { clientTlsOf, renewedClientTls } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
@@ -26,6 +28,7 @@ export interface AdminListenerDeps {
   readonly stateMachine: StateMachine;
   readonly files: Pick<AdminServiceDeps, "snapshot">;
   readonly openService?: OpenAdminService | undefined;
+  readonly history?: AdminServiceDeps["history"];
   readonly logger: Logger;
 }
 
@@ -34,6 +37,8 @@ export interface AdminListener {
   /** The registry of this thread, which `/metrics` serves. */
   readonly metrics: Metrics;
   observeWrite(write: Promise<Receipt>): Promise<Receipt>;
+  /** Serves a connection to the socket in the data directory, which the caller closes. */
+  acceptLocal(socket: Socket): Promise<void>;
   /** Call when the replicator has started. */
   onStarted(): void;
   /** Reads and validates the tokens and the certificate. The returned function applies them. */
@@ -45,7 +50,9 @@ export interface AdminListener {
 /** Opens the admin listener of a replicator that runs without the database's server. */
 export async function openAdminListener(node: AdminListenerDeps): Promise<AdminListener> {
   const { config, nodeId, replicator, logger } = node;
-  let tls = clientTlsOf(config);
+  // Without an address, only the socket in the data directory is served.
+  const hasAddress = config.admin !== undefined;
+  let tls = hasAddress ? clientTlsOf(config) : undefined;
   const monitoring = new Monitoring();
   const deps = {
     nodeId,
@@ -54,7 +61,8 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     storage: node.stateMachine,
     ...node.files,
     ...clusterDeps(config, replicator),
-    authentication: authenticationOf(config),
+    authentication: hasAddress ? authenticationOf(config) : ({ kind: "none" } as const),
+    history: node.history,
     memory: requestMemory(),
     clock: systemClock,
     timers: systemTimers,
@@ -74,10 +82,17 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       extension?.measure().then(monitor.readText) ?? monitor.readText();
     const listening = { service, addresses, logger, tls, metricsText };
     const http = await listenAdmin(config, listening, extension);
+    let local: Promise<HttpServer> | undefined;
     return {
       url: http?.url ?? null,
       metrics: monitoring.metrics,
       observeWrite: (write) => service.observeWrite(write),
+      async acceptLocal(socket) {
+        local ??= import("./listeners/local-server.js").then(({ createLocalServer }) =>
+          createLocalServer({ ...listening, httpOf: (id) => addresses.of(id) }, extension),
+        );
+        (await local).accept(socket);
+      },
       onStarted() {
         if (config.mode !== "standalone")
           addresses.start({ http: http?.advertisedUrl ?? null, bolt: null });
@@ -95,6 +110,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       close: once(async () => {
         release();
         await http?.close();
+        await (await local)?.close();
       }),
     };
   } catch (error) {

@@ -36,6 +36,7 @@ import { History } from "./monitoring/history.js";
 import { countLeaderChanges } from "./monitoring/leader-changes.js";
 import { ReplicationGauges } from "./monitoring/replication-gauges.js";
 import { WriteMetrics } from "./monitoring/write-metrics.js";
+import type { CanRead } from "./read-availability.js";
 import { VerificationRunner } from "./verification-runner.js";
 
 export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "workers"> {
@@ -61,6 +62,10 @@ export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "work
   readonly failovers?: (() => Promise<JsonValue>) | undefined;
   /** Fetches the leader's health report, which covers all members. */
   readonly leaderHealth?: (() => Promise<Health>) | undefined;
+  /** Absent on a standalone node. */
+  readonly canRead?: CanRead | undefined;
+  /** For a service that starts after its node: the events, which the caller records. */
+  readonly history?: History | undefined;
 }
 
 /** Health, metrics, authentication and admin commands, for a node of any state machine. */
@@ -98,7 +103,7 @@ export class NodeAdminService implements AdminService {
       nodeId: this.nodeId,
       directory: users,
     });
-    this.#history = new History(limits.historyEventsMax);
+    this.#history = deps.history ?? new History(limits.historyEventsMax);
     this.#events = new EventBroadcaster(deps, limits);
     this.#verifications = new VerificationRunner(
       clock,
@@ -108,7 +113,7 @@ export class NodeAdminService implements AdminService {
     this.#gauges = new ReplicationGauges(metrics);
     this.writeMetrics = new WriteMetrics(metrics, clock);
     this.#stopRecording = [
-      this.#history.record(replicator),
+      ...(deps.history ? [] : [this.#history.record(replicator)]),
       countLeaderChanges(replicator, metrics),
     ];
   }
@@ -136,6 +141,10 @@ export class NodeAdminService implements AdminService {
 
   application(): ApplicationStatus | undefined {
     return applicationOf(this.#deps.replicator);
+  }
+
+  async canRead(health: Health): Promise<boolean> {
+    return this.#deps.canRead?.(health) ?? true;
   }
 
   async clusterHealth(): Promise<Health> {

@@ -3,6 +3,7 @@ import type { Config } from "../config/index.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
 import type { ReplicasReport } from "./admin-api.js";
+import { readAvailability } from "./read-availability.js";
 
 /** Short, so that a failing leader does not delay health requests. */
 const LEADER_TIMEOUT_MS = 1_000;
@@ -16,6 +17,7 @@ async function verifyRegions(replicator: ReplicatorClient): Promise<ReplicasRepo
 export function clusterDeps(config: Config, replicator: ReplicatorClient) {
   if (config.mode === "standalone") return {};
   return {
+    canRead: readAvailability(config, replicator),
     verifyReplicas: async () => (await sendAdminCommand(replicator, "verify")) as ReplicasReport,
     verifyRegions: isActiveActive(config) ? () => verifyRegions(replicator) : undefined,
     failovers: () => sendAdminCommand(replicator, "failovers", {}, LEADER_TIMEOUT_MS),

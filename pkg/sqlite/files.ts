@@ -6,6 +6,7 @@
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { isNoSpace } from "../base/index.js";
+import { ReplicationError } from "../replication/errors.js";
 import { StateMachineError } from "../replication/ports/index.js";
 import { systemRandom } from "../runtime/node/random.js";
 import { syncDirectoryNow } from "../runtime/node/sync-path.js";
@@ -113,4 +114,15 @@ export function toStorageError(error: unknown, database: string): unknown {
     return new StateMachineError("STORAGE_FAILED", message);
   const remedy = "run nornicctl rejoin on a member, or restore a single node from a backup";
   return new StateMachineError("STORAGE_DAMAGED", `${message}; ${remedy}`);
+}
+
+export function isFileError(error: unknown): boolean {
+  return /^SQLITE_(IOERR|CANTOPEN|READONLY)/.test(sqliteCodeOf(error) ?? "");
+}
+
+/** Marks a failure that no log entry has caused, so that skipping one is not advised. */
+export function toNodeFailure(error: unknown): unknown {
+  if (!(error instanceof StateMachineError && error.code === "STORAGE_FAILED")) return error;
+  const hint = "correct the cause, and restart the node; the log holds every acknowledged write";
+  return new ReplicationError(error.code, error.message, { hint });
 }

@@ -29,6 +29,7 @@ import { connectStateMachine, type WriterPortSource } from "../state-machine/sta
 import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
 import { configForKind, peerNameOf } from "./kinds/check-kind.js";
 import { type RegionDeps, type StateKind, traitsOf } from "./kinds/state-kind.js";
+import type { LocalAdmin } from "./local-admin.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
@@ -42,6 +43,7 @@ export interface NodeOptions extends CreateReplicatorOptions {
   /** See `WriterGateDeps`. */
   readonly gatePort?: MessagePort;
   readonly extendAdmin?: ExtendAdmin;
+  readonly localAdmin?: LocalAdmin;
   /** The caller has applied `backup.restore_if_empty` before it opened the state. */
   readonly isRestored?: boolean;
   readonly server?: {
@@ -104,6 +106,7 @@ export function createReplicatorOn(
     logger,
     hasServer: server !== undefined,
     extendAdmin: options.extendAdmin,
+    localAdmin: options.localAdmin,
   });
   const deps: ReplicatorDeps = {
     stateMachine,

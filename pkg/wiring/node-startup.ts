@@ -1,4 +1,5 @@
 import type { AdminListener, ExtendAdmin } from "../admin/admin-listener.js";
+import type { History } from "../admin/monitoring/history.js";
 import { closeAllInOrder } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
@@ -12,6 +13,7 @@ import type { Cancel, Logger } from "../runtime/index.js";
 import { serveHealthRequests } from "./health-requests.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import type { StateKind } from "./kinds/state-kind.js";
+import type { LocalAdmin } from "./local-admin.js";
 import { toPeerCredentials } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 import { ConfigFileCheck } from "./settings/config-file-check.js";
@@ -31,6 +33,7 @@ interface StartupDeps {
   /** The database's server has its own listeners, and rereads the secret files itself. */
   readonly hasServer: boolean;
   readonly extendAdmin: ExtendAdmin | undefined;
+  readonly localAdmin: LocalAdmin | undefined;
 }
 
 /** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
@@ -85,6 +88,7 @@ export class NodeStartup {
           () => this.#watcher?.close(),
           () => this.#stopHealthRequests?.(),
           () => channel?.close(),
+          () => this.#deps.localAdmin?.close(),
           () => this.#admin?.close(),
         ]),
     };
@@ -129,19 +133,14 @@ export class NodeStartup {
       ...(await loadOrCreateIdentity(wanted, replicationDir, system)),
       state: kind.name,
     };
+    const { localAdmin } = this.#deps;
     if (!hasServer && config.admin !== undefined) {
-      const { openAdminListener } = await import("../admin/admin-listener.js");
-      const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
-      this.#admin = await openAdminListener({
-        config,
-        stateMachine,
-        extend: this.#deps.extendAdmin,
-        openService: kind.openAdminService,
-        files: nodeFilesOf(stateMachine, { config, replicator, kind }),
-        logger,
-        replicator,
-        nodeId: identity.nodeId,
-      });
+      this.#admin = await this.#openAdmin(replicator, identity);
+      localAdmin?.share(this.#admin);
+    } else {
+      localAdmin?.openOnDemand(replicator, (history) =>
+        this.#openAdmin(replicator, identity, history),
+      );
     }
     if (
       Object.values(PENDING_RESTORE).some((name) =>
@@ -152,5 +151,26 @@ export class NodeStartup {
       await completeRestore({ ...system, replicationDir, identity, kind, stateMachine, logger });
     }
     return identity;
+  }
+
+  async #openAdmin(
+    replicator: ReplicatorClient,
+    { nodeId }: StoredIdentity,
+    history?: History,
+  ): Promise<AdminListener> {
+    const { config, stateMachine, kind, logger, extendAdmin } = this.#deps;
+    const { openAdminListener } = await import("../admin/admin-listener.js");
+    const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
+    return openAdminListener({
+      config,
+      stateMachine,
+      extend: extendAdmin,
+      openService: kind.openAdminService,
+      files: nodeFilesOf(stateMachine, { config, replicator, kind }),
+      history,
+      logger,
+      replicator,
+      nodeId,
+    });
   }
 }

@@ -1,6 +1,7 @@
 import type { Awaitable } from "../../base/index.js";
 import type { Logger, Random, Timers } from "../../runtime/index.js";
 import type { AdminService } from "../admin-api.js";
+import type { Authenticator } from "../auth/authentication.js";
 import type { Access } from "../listeners/access.js";
 import type { ConnectionSignals } from "./connection-signals.js";
 import type { HttpLimits } from "./limits.js";
@@ -9,6 +10,8 @@ import type { PathTable } from "./path-table.js";
 /** Dependencies shared by all route handlers. */
 export interface AdminContext {
   readonly service: AdminService;
+  /** The service's, except on the socket in the data directory. */
+  readonly authenticator: Authenticator;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;

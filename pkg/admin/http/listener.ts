@@ -1,4 +1,5 @@
 import type { RequestListener, Server } from "node:http";
+import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { once } from "../../base/once.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -27,7 +28,7 @@ import { handleUnmatched } from "./unmatched.js";
 export interface ListenerDeps
   extends OriginPolicy,
     Pick<AdminContext, "service" | "timers" | "random" | "logger" | "metricsText">,
-    Partial<Pick<AdminContext, "httpOf" | "findHttp">> {
+    Partial<Pick<AdminContext, "httpOf" | "findHttp" | "authenticator">> {
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly tls?: ClientTls | undefined;
@@ -41,6 +42,8 @@ export interface ListenerDeps
 export interface HttpServer {
   /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address>;
+  /** Serves a connection that another server has accepted. */
+  accept(socket: Socket): void;
   /** Affects only new connections. */
   reloadTls(tls: ClientTls): void;
   /**
@@ -78,19 +81,21 @@ class FastifyHttpServer implements HttpServer {
 
   constructor(deps: ListenerDeps) {
     const { service, timers, random, logger, metricsText } = deps;
+    const { authenticator = service.authenticator } = deps;
     const limits = { ...HTTP_LIMITS, ...deps.limits };
     this.#deps = deps;
     this.#context = {
       service,
+      authenticator,
       timers,
       random,
       logger,
       metricsText,
       limits,
-      signals: new ConnectionSignals(service.authenticator),
+      signals: new ConnectionSignals(authenticator),
       closing: this.#closing.signal,
       paths: new PathTable(),
-      access: new Access(deps, "http"),
+      access: new Access({ ...deps, service: { audit: service.audit, authenticator } }, "http"),
       httpOf: deps.httpOf ?? (() => undefined),
       findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
     };
@@ -199,6 +204,11 @@ class FastifyHttpServer implements HttpServer {
 
   listen(): Promise<Address> {
     return this.#port.listen();
+  }
+
+  accept(socket: Socket): void {
+    this.#port.server.emit("connection", socket);
+    socket.resume();
   }
 
   reloadTls(tls: ClientTls): void {

@@ -1,9 +1,9 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { ReplicationError } from "../../replication/errors.js";
-import type { AdminService } from "../admin-api.js";
+import type { Authenticator } from "../auth/authentication.js";
 import type { Principal } from "../auth/principal.js";
 
-type Context = { readonly service: Pick<AdminService, "authenticator"> };
+type Context = { readonly authenticator: Authenticator };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };
 
 /** Declared in advance, so that all requests keep the same V8 hidden class. */
@@ -20,9 +20,12 @@ export function principalOf(request: FastifyRequest): Principal | undefined {
   return (request as AdmittedRequest).principal ?? undefined;
 }
 
-function revocationOf({ service }: Context, request: FastifyRequest): ReplicationError | undefined {
+function revocationOf(
+  { authenticator }: Context,
+  request: FastifyRequest,
+): ReplicationError | undefined {
   const principal = principalOf(request);
-  return principal && service.authenticator.grantOf(principal).revocation;
+  return principal && authenticator.grantOf(principal).revocation;
 }
 
 export function throwIfRevoked(context: Context, request: FastifyRequest): void {

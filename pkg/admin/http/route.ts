@@ -140,11 +140,10 @@ const isDiagnostic = ({ role, method }: Route): boolean =>
   method === "GET" && (role === "open" || role === "monitor");
 
 /** Redacts a JSON response, unless the caller may read data. */
-function redactForMonitors({ service }: AdminContext): onSendHookHandler {
+function redactForMonitors({ authenticator }: AdminContext): onSendHookHandler {
   return (request, reply, payload, done) => {
     const role = principalOf(request)?.role ?? "none";
-    const mayRead =
-      !service.authenticator.required || (role !== "none" && includesRole(role, "read"));
+    const mayRead = !authenticator.required || (role !== "none" && includesRole(role, "read"));
     const isJson =
       typeof payload === "string" && String(reply.getHeader("content-type")).includes("json");
     done(null, mayRead || !isJson ? payload : redactJson(payload));
@@ -167,7 +166,7 @@ function admit(
   if (role === "open") return admitBody(context, request, reply);
   const authorize = (principal: Principal): Awaitable<void> => {
     if (!admitsStoredUsers || principal.stored === undefined)
-      context.service.authenticator.authorize(principal, role, () => ({
+      context.authenticator.authorize(principal, role, () => ({
         ...originOf(context, request.raw),
         action: `${method} ${url}`,
       }));

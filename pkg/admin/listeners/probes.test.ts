@@ -5,6 +5,7 @@ import {
   reportApplication,
 } from "../../replication/client/application-status.js";
 import { stateProblemsOf } from "../../replication/client/state-problems.js";
+import { problem } from "../../replication/health/catalogue.js";
 import { withProblems } from "../../replication/health/verdict.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { runChecks } from "../monitoring/health-checks.js";
@@ -12,8 +13,8 @@ import { probe } from "./probes.js";
 
 const READY = { state: "ready", isLeader: true, leaderId: "n1", lagMs: 0, problems: [] };
 
-async function failingProbes(status: ApplicationStatus | undefined) {
-  const replicator = { health: async () => withProblems(READY, stateProblemsOf(replicator)) };
+async function failingProbes(status: ApplicationStatus | undefined, health = READY) {
+  const replicator = { health: async () => withProblems(health, stateProblemsOf(replicator)) };
   if (status) reportApplication(replicator, () => status);
   const sources = {
     replicator,
@@ -42,5 +43,11 @@ describe("the probes of a member with an application", () => {
     [{ state: "running", blockedMs: 5_000 }, ["/livez", "/readyz", "/read-only", "/serving"]],
   ])("with the status %j, these fail: %j", async (status, expected) => {
     expect(await failingProbes(status)).toEqual(expected);
+  });
+
+  it("a failed node fails /livez, unless its program manages it", async () => {
+    const failed = withProblems(READY, [problem("node_failed", "a file was removed")]);
+    expect(await failingProbes({ state: "idle" }, failed)).toContain("/livez");
+    expect(await failingProbes(undefined, failed)).not.toContain("/livez");
   });
 });

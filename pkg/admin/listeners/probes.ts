@@ -1,6 +1,7 @@
 /** The probes for orchestrators and load balancers, which every HTTP listener answers alike. */
 
 import { parse } from "node:querystring";
+import type { Awaitable } from "../../base/index.js";
 import type { ApplicationStatus } from "../../replication/client/application-status.js";
 import { problemsOf } from "../../replication/health/earlier-releases.js";
 import { failureOf } from "../../replication/health/verdict.js";
@@ -19,6 +20,7 @@ export interface ProbedNode {
   /** Absent on a witness, which has no role. */
   health?(): Promise<Health>;
   application?(): ApplicationStatus | undefined;
+  canRead?(health: Health): Promise<boolean>;
 }
 
 export interface ProbeResult {
@@ -27,17 +29,20 @@ export interface ProbeResult {
   readonly body: string | object;
 }
 
-/** A node without a leader or without disk space still serves local reads. */
+type RoleProbe = (health: Health, query: Query, node: ProbedNode) => Awaitable<boolean>;
+
+/** A node without disk space still serves reads. */
 function serves(health: Health): boolean {
   const problems = problemsOf(health);
   return health.state !== "stopping" && !failureOf("log", problems) && !failureOf("loop", problems);
 }
 
+const servesReads: RoleProbe = (health, _query, node) =>
+  serves(health) && (node.canRead?.(health) ?? true);
+
 /** A program that manages its node runs on every member, and reports no status. */
-function servesApplication(health: Health, _query: Query, node: ProbedNode): boolean {
-  const { state = "running" } = node.application?.() ?? {};
-  return state === "running" && serves(health);
-}
+const servesApplication: RoleProbe = (health, query, node) =>
+  (node.application?.()?.state ?? "running") === "running" && servesReads(health, query, node);
 
 const leads = ({ isLeader, state }: Health): boolean => isLeader && state === "ready";
 
@@ -47,11 +52,11 @@ function follows(health: Health, query: Query): boolean {
   return hasLeader && serves(health) && health.lagEntries <= (lagMax ?? Infinity);
 }
 
-const ROLE_PROBES = new Map<string, (health: Health, query: Query, node: ProbedNode) => boolean>([
+const ROLE_PROBES = new Map<string, RoleProbe>([
   ["/primary", leads],
   ["/leader", leads],
   ["/replica", follows],
-  ["/read-only", serves],
+  ["/read-only", servesReads],
   ["/serving", servesApplication],
   ["/sync", (health) => serves(health) && !health.isLeader && health.inSync === true],
 ]);
@@ -73,8 +78,12 @@ export async function probe(
   isClosing: boolean,
 ): Promise<ProbeResult | undefined> {
   const names = checksOf(path, query);
-  if (names !== undefined)
-    return report((await node.checks(names)).map(redacted), query, isClosing && path === "/readyz");
+  if (names !== undefined) {
+    const checks = [...(await node.checks(names))];
+    if (path === "/livez" && checks.every(({ ok }) => ok))
+      checks.push(...(await failedNodeChecks(node)));
+    return report(checks.map(redacted), query, isClosing && path === "/readyz");
+  }
   const matches = ROLE_PROBES.get(path);
   if (node.health === undefined || (matches === undefined && path !== "/startupz"))
     return undefined;
@@ -82,11 +91,14 @@ export async function probe(
   const { role, state, reason, lagEntries } = health;
   if (matches === undefined)
     return result(state !== "starting" && state !== "failed", redacted({ state, reason }));
-  return result(matches(health, query, node) && !isClosing, {
-    role,
-    state,
-    lag_entries: lagEntries,
-  });
+  const isOk = !isClosing && (await matches(health, query, node));
+  return result(isOk, { role, state, lag_entries: lagEntries });
+}
+
+/** An unmodified application cannot notice that its node has failed, and exit. */
+async function failedNodeChecks(node: ProbedNode): Promise<readonly CheckResult[]> {
+  const health = node.application?.() && (await node.health?.());
+  return health?.state === "failed" ? [{ name: "log", ok: false, reason: health.reason }] : [];
 }
 
 /** Probes need no credentials, so their reasons quote no data. */

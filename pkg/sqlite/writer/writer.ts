@@ -23,10 +23,12 @@ import {
 } from "../connection.js";
 import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
 import {
+  isFileError,
   recordClose,
   recoverDirectory,
   replaceDatabase,
   temporaryFile,
+  toNodeFailure,
   toStorageError,
   wasWrittenSinceClose,
 } from "../files.js";
@@ -92,7 +94,7 @@ export class Writer {
 
   applyBatch(entries: readonly Entry[], reportProgress: () => void): ApplyResult[] {
     this.#failure ??= this.#files.check();
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw toNodeFailure(this.#failure);
     const last = entries.at(-1);
     if (last === undefined) return [];
     if (entries[0]?.index !== this.#position.index + 1) {
@@ -109,8 +111,9 @@ export class Writer {
       this.#applier.commit();
       this.#applier.executor.releaseFreedPages();
       this.#deps.outcomes?.write();
-    } catch (error) {
-      throw this.#recover(error);
+    } catch (thrown) {
+      const error = this.#recover(thrown);
+      throw isFileError(thrown) ? toNodeFailure(error) : error;
     }
     this.#position = { index: last.index, term: last.term };
     return this.#results.splice(
@@ -162,7 +165,7 @@ export class Writer {
     // The failed write was rolled back, and the node keeps running until it has a snapshot.
     const isCorrupt =
       this.#failure instanceof StateMachineError && this.#failure.code === "STORAGE_DAMAGED";
-    if (this.#failure !== undefined && !isCorrupt) throw this.#failure;
+    if (this.#failure !== undefined && !isCorrupt) throw toNodeFailure(this.#failure);
     this.#synced = this.#position;
     outcomes?.compact(this.#synced.index - SQLITE_LIMITS.outcomesKept);
     return this.#synced;

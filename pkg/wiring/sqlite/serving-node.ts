@@ -5,6 +5,7 @@ import { originPolicyOf } from "../../admin/listeners/origin-policy.js";
 import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
 import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
 import { runChecks } from "../../admin/monitoring/health-checks.js";
+import { readAvailability } from "../../admin/read-availability.js";
 import { formatHostPort, isLoopback } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
 import type { HranaNode } from "../../hrana/context.js";
@@ -136,6 +137,7 @@ export class ServingNode extends SqliteNode {
       probed: {
         health: () => replicator.health(),
         checks: (names) => runChecks(names, sources),
+        canRead: readAvailability(this.#config, replicator),
         application: () => applicationOf(replicator),
       },
       isStarting: () => this.#isStarting,

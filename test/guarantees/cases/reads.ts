@@ -100,4 +100,36 @@ export const reads: readonly Guarantee[] = [
       await expectRefusal(read(), "LAGGING");
     },
   },
+  ...repeated(["ONE", "LEADER"], ["ONE", "LEADER", "ALL"]).map(
+    (level): Guarantee => ({
+      title: `at the default level ${level}, /read-only passes only while a read does`,
+      setup:
+        level === "ONE"
+          ? SINGLE_THREAD
+          : { settings: { ...SINGLE_THREAD.settings, NORNICDB_CLUSTER_READ_CONSISTENCY: level } },
+      modes: repeated(level === "LEADER" ? ["raft"] : ["ha_standby"], REPLICATED_MODES),
+      async run(cluster) {
+        const { leader, follower, members, model } = cluster;
+        const status = () => follower.httpStatus("/read-only");
+        await cluster.put(leader);
+        await expect.poll(status).toBe(200);
+        await expect.poll(() => follower.read()).toEqual(model);
+        // At ALL, the loss of any member is enough.
+        const other = members.find((node) => node !== follower && node !== leader);
+        if (level === "ALL" && other !== undefined) await other.stop();
+        else {
+          await cluster.stopWitness();
+          follower.network.cut();
+          await expect.poll(() => follower.httpStatus("/readyz/leader")).toBe(503);
+        }
+        if (level === "ONE") {
+          expect(await status()).toBe(200);
+          expect(await follower.read()).toEqual(model);
+        } else {
+          await expect.poll(status).toBe(503);
+          await expect(follower.read({ timeoutMs: 200 })).rejects.toThrow();
+        }
+      },
+    }),
+  ),
 ];

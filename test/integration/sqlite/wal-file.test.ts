@@ -5,6 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import type { LogLine } from "../../harness/embedded-cluster.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
+import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 
 const migrations = ["CREATE TABLE t (v); INSERT INTO t VALUES (0)"];
@@ -67,5 +68,7 @@ it("stops when another program removes the WAL file, and loses no write", async 
     reason: expect.stringContaining("main.db-wal was removed"),
   });
   await Promise.allSettled([db.close()]);
+  const { out } = await run(["doctor", "--json", "--data-dir", options.dataDir]);
+  expect(JSON.parse(out).plan).toBeNull();
   expect(await (await open(options)).query("SELECT v FROM t")).toEqual([{ v: 1 }]);
 });

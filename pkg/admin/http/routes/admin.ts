@@ -119,7 +119,7 @@ function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase
       sendJson(reply, 200, {
         name,
         role,
-        authenticated: context.service.authenticator.required,
+        authenticated: context.authenticator.required,
         ...(!hasDatabase && { admin_listener: true }),
       });
     },

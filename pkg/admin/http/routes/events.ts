@@ -40,7 +40,7 @@ export class EventSockets {
   }
 
   async #admit(request: IncomingMessage): Promise<Principal> {
-    const { service, closing, access } = this.#context;
+    const { authenticator, closing, access } = this.#context;
     // Browsers add cached credentials to a WebSocket.
     access.checkOrigin(request);
     if (closing.aborted) throw new ReplicationError("SHUTTING_DOWN", "this node is shutting down");
@@ -48,7 +48,7 @@ export class EventSockets {
     if (path !== "/events")
       throw new ReplicationError("NOT_FOUND", "the only WebSocket endpoint is /events");
     const principal = await access.authenticate(request);
-    service.authenticator.authorize(principal, "read", () => ({
+    authenticator.authorize(principal, "read", () => ({
       ...originOf(this.#context, request),
       action: "GET /events",
     }));
@@ -56,7 +56,7 @@ export class EventSockets {
   }
 
   #serve(client: WebSocket, principal: Principal): void {
-    const { service, limits } = this.#context;
+    const { service, authenticator, limits } = this.#context;
     const send = (message: unknown) => {
       if (client.readyState !== client.OPEN) return;
       if (client.bufferedAmount > limits.eventBytesMax) client.terminate();
@@ -64,7 +64,7 @@ export class EventSockets {
     };
     client.on("error", () => client.terminate());
     const revoked = () => client.close(1008, "access was revoked; connect with valid credentials");
-    client.once("close", service.authenticator.grantOf(principal).onRevoked(revoked));
+    client.once("close", authenticator.grantOf(principal).onRevoked(revoked));
     try {
       const stop = service.onEvent(send);
       client.once("close", stop);

@@ -36,7 +36,7 @@ const PROBES: readonly (readonly [
     "200 on a replica that lags by at most ?lag= entries",
     { lag: { type: "integer", minimum: 0 } },
   ],
-  ["/read-only", "200 on a node that serves reads"],
+  ["/read-only", "200 on a node that serves reads at its default level"],
   ["/serving", "200 on a node that serves reads, and whose application accepts requests"],
   ["/sync", "200 on a standby that has every acknowledged write"],
 ];

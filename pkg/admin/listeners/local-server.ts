@@ -1,0 +1,32 @@
+import { systemRandom } from "../../runtime/node/random.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import { Authenticator } from "../auth/authentication.js";
+import { type AdminExtension, createAdminServer } from "../http/admin-server.js";
+import type { HttpServer, ListenerDeps } from "../http/listener.js";
+
+type LocalServerDeps = Required<
+  Pick<ListenerDeps, "service" | "logger" | "metricsText" | "httpOf">
+>;
+
+/**
+ * Creates the server for the socket in the data directory. It asks for no credentials, because
+ * whoever may open that socket may also change the node's files.
+ */
+export function createLocalServer(
+  { service, logger, metricsText, httpOf }: LocalServerDeps,
+  extension: AdminExtension | undefined,
+): Promise<HttpServer> {
+  const { audit, nodeId } = service;
+  const deps = {
+    service,
+    logger,
+    metricsText,
+    httpOf,
+    authenticator: new Authenticator({ kind: "none" }, systemClock, { logger, audit, nodeId }),
+    // It never listens.
+    address: { host: "localhost", port: 0 },
+    timers: systemTimers,
+    random: systemRandom,
+  };
+  return createAdminServer(deps, extension);
+}

@@ -1,0 +1,58 @@
+import type { Socket } from "node:net";
+import type { AdminListener } from "../admin/admin-listener.js";
+import { SERVICE_LIMITS } from "../admin/limits.js";
+import { History } from "../admin/monitoring/history.js";
+import { deferred, once } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
+import type { Replicator } from "../replication/index.js";
+import type { Logger } from "../runtime/index.js";
+
+/**
+ * Serves the admin routes on the socket in the data directory. A node without an admin listener
+ * loads them at the first connection.
+ */
+export class LocalAdmin {
+  readonly #logger: Logger;
+  readonly #attached = deferred<() => Promise<AdminListener>>();
+  readonly #sockets = new Set<Socket>();
+  #opened: Promise<AdminListener> | undefined;
+  #isClosed = false;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  /** Uses the routes of the node's admin listener. */
+  share(listener: AdminListener): void {
+    this.#attached.resolve(async () => listener);
+  }
+
+  /** Records the node's events from now on, for a service that `open` creates when it is needed. */
+  openOnDemand(replicator: Replicator, open: (history: History) => Promise<AdminListener>): void {
+    const history = new History(SERVICE_LIMITS.historyEventsMax);
+    history.record(replicator);
+    this.#attached.resolve(once(() => (this.#opened = open(history))));
+  }
+
+  /** The request waits until the node has read its identity. */
+  async accept(socket: Socket): Promise<void> {
+    this.#sockets.add(socket);
+    socket.pause().on("error", () => {});
+    socket.once("close", () => this.#sockets.delete(socket));
+    try {
+      const open = await this.#attached.promise;
+      if (this.#isClosed) socket.destroy();
+      else await (await open()).acceptLocal(socket);
+    } catch (error) {
+      const message = "The socket in the data directory cannot serve nornicctl";
+      this.#logger.log("error", "http_server_error", message, { reason: messageOf(error) });
+      socket.destroy();
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const socket of this.#sockets) socket.destroy();
+    await (await this.#opened?.catch(() => undefined))?.close();
+  }
+}
