@@ -76,6 +76,10 @@ export const SETTINGS = {
     path,
     "Path that an application opens with `better-sqlite3` or `sqlite3`, and for which it gets the replicated database. An existing file is adopted. The default of `data_dir` is then this path with `.nornic` appended, unless `./data` exists.",
   ),
+  sqlite_local_files: optional(
+    list(path),
+    "Other database files that the application may write without a warning, although they are not replicated. An item is a file or a directory, and `*` matches any text.",
+  ),
   lock_timeout: setting(
     duration({ minMs: 0, maxMs: DAY }),
     "0s",
@@ -747,6 +751,7 @@ type LaterSetting =
   | "backup.s3.access_key_id_file"
   | "bolt.receive_timeout"
   | "sqlite_file"
+  | "sqlite_local_files"
   | "cluster.primary_region"
   | "cluster.release_id"
   | "cluster.max_staleness";

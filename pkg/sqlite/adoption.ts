@@ -3,6 +3,8 @@ import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import { problemIf } from "../replication/health/catalogue.js";
+import type { HealthProblem } from "../replication/health/problem.js";
 import { spaceShortage } from "../replication/ports/disk-space.js";
 import type { RuntimeDeps } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
@@ -44,11 +46,11 @@ interface Source extends SourceIdentity {
 
 /** The step of the setup that starts the database from the file in the option `from`. */
 export class Adoption {
-  /** Set if the file may hold data that the database lacks. */
-  defect: string | undefined;
   protected readonly deps: AdoptionDeps;
   protected readonly survey: SourceSurvey;
   protected source: Source | undefined;
+  /** Set if the file may hold data that the database lacks. */
+  #defect: string | undefined;
 
   constructor(deps: AdoptionDeps) {
     this.deps = deps;
@@ -64,6 +66,10 @@ export class Adoption {
       else if (existsSync(from) || replicator.mode() === "standalone") await this.copySource(from);
     }
     this.survey.own ??= NO_SOURCE;
+  }
+
+  problems(): readonly HealthProblem[] {
+    return problemIf("sqlite_source_differs", this.#defect);
   }
 
   /** Throws if another member's decision ends this node's setup. */
@@ -139,15 +145,15 @@ export class Adoption {
   }
 
   /** Earlier releases ignored the source after its adoption, so a changed one never stops a start. */
-  protected async checkUnchanged(from: string): Promise<void> {
+  protected async checkUnchanged(from: string, isAwaited = false): Promise<void> {
     const { logger } = this.deps;
     if (!existsSync(from)) return;
     const compared = this.#compare(from).then((problem) => {
       if (problem === undefined) return;
-      this.defect = problem;
+      this.#defect = problem;
       logger.log("error", "sqlite_source_differs", `[sqlite] ${problem}`);
     });
-    if (statSync(from).size <= AWAITED_BYTES_MAX) await compared;
+    if (isAwaited || statSync(from).size <= AWAITED_BYTES_MAX) await compared;
   }
 
   protected identify(from: string): Promise<SourceIdentity> {

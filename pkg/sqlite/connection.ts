@@ -8,10 +8,13 @@ export type ColumnDefinition = Database.ColumnDefinition;
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;
 
+/** Under the preload, this package gets the substituted driver too. This option marks its own opens. */
+export const IS_OWN: unique symbol = Symbol("own connection");
+
 /** @param mode - `apply` is the writer's connection, whose functions depend on the format level */
 export function connect(file: string, mode: "read" | "write" | "apply"): Connection {
   checkSqliteBinary();
-  const options = { readonly: mode === "read", timeout: SQLITE_LIMITS.busyMs };
+  const options = { readonly: mode === "read", timeout: SQLITE_LIMITS.busyMs, [IS_OWN]: true };
   const connection = new Database(file, options);
   if (mode !== "apply") defineRegexp(connection);
   return connection;

@@ -320,7 +320,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return [
       ...problemIf("setup_pending", pending),
       ...problemIf("sqlite_file_modified", this.#deps.machine.defect),
-      ...problemIf("sqlite_source_differs", this.#setup.adoption.defect),
+      ...this.#setup.adoption.problems(),
     ];
   }
 

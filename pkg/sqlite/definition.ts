@@ -10,6 +10,8 @@ export interface CheckedDefinition {
   readonly from: string | undefined;
   /** True if `from` is the file that the application opens through the drivers. */
   readonly isApplicationFile?: boolean;
+  /** The launcher runs the application, and its file must stay as it is. */
+  readonly isTrial?: boolean;
   readonly baseline: number | undefined;
   readonly transactions: TransactionFunctions;
   readonly version: number;

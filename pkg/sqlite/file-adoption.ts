@@ -1,90 +1,152 @@
-import { existsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { HealthProblem } from "../replication/health/problem.js";
 import { delay } from "../runtime/time.js";
-import { Adoption } from "./adoption.js";
+import { Adoption, type AdoptionDeps } from "./adoption.js";
 import type { Connection } from "./connection.js";
+import { invalid } from "./errors.js";
 import { removeDatabase } from "./files.js";
+import { checkGuardable, examinePath } from "./guard/guard-file.js";
+import { createEmptyFile, markerOf, PathGuard } from "./guard/path-guard.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import { readMetadata } from "./metadata.js";
+import type { SourceIdentity } from "./scan/copy-source.js";
 import { agreeOnSource } from "./source-agreement.js";
-import { checkMarkerWritable, markerOf, writeMarker } from "./source-marker.js";
 import { NO_SOURCE } from "./source-survey.js";
 import { isAdoptable } from "./writer/adopt.js";
 
 /**
  * Starts the database from the file that an application opens through the drivers. Unlike the option
- * `from`, that file may be missing on every member, and stays configured for the cluster's lifetime.
+ * `from`, that file may be missing on every member, and its path is guarded from then on.
  */
 export class FileAdoption extends Adoption {
+  readonly #file: string;
+  readonly #guard: PathGuard;
+  /** The stamp of the file when it was last copied. */
+  #copiedStamp: string | undefined;
+  #hasTables = false;
+  #isSetUp = false;
+  #hasOpened = false;
   #lastOpen: Promise<unknown> = Promise.resolve();
 
-  get #file(): string {
-    return this.deps.definition.from as string;
+  constructor(deps: AdoptionDeps) {
+    super(deps);
+    const { definition, machine, logger } = deps;
+    this.#file = definition.from as string;
+    this.#guard = new PathGuard({
+      file: this.#file,
+      dataDir: dirname(dirname(machine.file)),
+      isTrial: definition.isTrial === true,
+      logger,
+      level: () => machine.format().level,
+      hasTables: () => this.#hasTables,
+    });
   }
 
   override async prepare(): Promise<void> {
     const file = this.#file;
-    if (existsSync(markerOf(file))) this.survey.own = { checksum: null, marker: markerOf(file) };
-    else if (hasBytes(file) && (await this.deps.read(isNew))) {
-      checkMarkerWritable(file);
-      await this.copySource(file);
-    } else this.survey.own = NO_SOURCE;
+    const found = examinePath(file);
+    const marker = found.kind === "guard" ? file : [markerOf(file)].find(existsSync);
+    if (marker !== undefined) this.survey.own = { checksum: null, marker };
+    else if (found.kind === "file" && (await this.deps.read(isNew))) await this.#copy(found.stamp);
+    else this.survey.own = NO_SOURCE;
   }
 
   override async run(): Promise<void> {
-    const { read, machine } = this.deps;
-    const file = this.#file;
+    const { read, machine, replicator } = this.deps;
     while (await read(isNew)) await this.#tryToStart();
-    if (hasBytes(file) && existsSync(markerOf(file))) await this.checkUnchanged(file);
+    this.#guard.history = (await replicator.health()).history?.id ?? undefined;
     await this.#reconcile();
-    const createOnceFilled = async (): Promise<void> => {
-      if (await read(isAdoptable)) return;
-      machine.feed.listeners.delete(onApplied);
-      createPlaceholder(file);
-    };
-    const onApplied = (): void => void createOnceFilled().catch(() => {});
-    machine.feed.listeners.add(onApplied);
-    await createOnceFilled();
+    machine.feed.listeners.add(this.#onApplied);
+    this.#isSetUp = true;
+    this.#onApplied();
   }
 
   override beforeOpen(mayCreate: boolean): Promise<boolean> {
     const opened = this.#lastOpen.then(async () => {
       await this.#reconcile();
-      if (mayCreate) createPlaceholder(this.#file);
+      const defect = this.#guard.defectOf(examinePath(this.#file));
+      if (defect !== undefined) throw new ReplicationError("CONFLICT", defect);
+      if (mayCreate) createEmptyFile(this.#file);
+      this.#hasOpened = true;
       return existsSync(this.#file);
     });
     this.#lastOpen = opened.catch(() => {});
     return opened;
   }
 
-  /** AF-3: adopts a file that has appeared while the database has no table, such as a template. */
-  async #reconcile(): Promise<void> {
-    const { read, replicator } = this.deps;
-    const file = this.#file;
+  override problems(): readonly HealthProblem[] {
+    return this.#isSetUp ? [...super.problems(), ...this.#guard.problems()] : [];
+  }
+
+  override checkRefusal(): void {
+    if (this.survey.refusal !== undefined) throw this.survey.refusal;
+  }
+
+  protected override describeDifference(file: string): string {
+    return `${file} differs from the file that was adopted, and the replicated database lacks those changes. From format level 12 on, that file is kept as ${file}.original; to keep it instead of the database, pass it to nornicctl sqlite import`;
+  }
+
+  /** Runs before the write of the first table returns, so that even a short program leaves a guard. */
+  readonly #onApplied = (): void => {
+    const { machine } = this.deps;
+    const { isClosed, listeners } = machine.feed;
+    if (this.#guard.isSettled || isClosed) return void listeners.delete(this.#onApplied);
+    if (machine.replacing !== undefined) return void machine.replacing.then(this.#onApplied);
+    if (this.#hasTables && !this.#guard.mayGuard) return;
     try {
-      if (!hasBytes(file) || existsSync(markerOf(file))) return;
-      const identity = this.source ?? (await this.identify(file));
-      if (identity.isEmpty) return;
-      if (await read(isUnused)) await replicator.read("QUORUM");
-      while (await read(isUnused)) await this.#tryToAdopt();
-      if (await this.differs(identity)) {
-        throw new ReplicationError(
-          "CONFLICT",
-          `${file} was not adopted, because the cluster already has another database: to keep that database, move the file away or create ${markerOf(file)}; to adopt the file, start all members on new data directories`,
-        );
-      }
-      writeMarker(file);
-    } finally {
-      if (this.source !== undefined) await removeDatabase(this.source.copy);
-      this.source = undefined;
+      this.#hasTables ||= !isAdoptable(machine.reader.connection);
+      if (this.#hasTables) this.#guard.update();
+    } catch {
+      // The next open and the health report examine the path again, and report the cause.
     }
+  };
+
+  async #reconcile(): Promise<void> {
+    const found = examinePath(this.#file);
+    try {
+      // Before the first open, this may be a container's original, or a copy of the same template.
+      const mayAccept = !this.#guard.wasGuarded || !this.#hasOpened;
+      const isUnknown = found.kind === "file" && this.#guard.defectOf(found) !== undefined;
+      if (isUnknown && mayAccept && (await this.#isCovered(found.stamp)))
+        this.#guard.accept(found.stamp);
+    } finally {
+      await this.#dropCopy();
+    }
+    this.#hasTables ||= !(await this.deps.read(isAdoptable));
+    this.#guard.update();
+  }
+
+  /** AF-3: whether the database has the file's content. While it has no table, it adopts the file. */
+  async #isCovered(stamp: string): Promise<boolean> {
+    const { read, replicator } = this.deps;
+    if (!this.#guard.wasGuarded && existsSync(markerOf(this.#file))) {
+      await this.checkUnchanged(this.#file, this.#guard.mayGuard);
+      return true;
+    }
+    if (stamp !== this.#copiedStamp) await this.#dropCopy();
+    const identity = this.source ?? (await this.#identify());
+    if (identity === undefined) return false;
+    if (identity.isEmpty) return !this.#guard.wasGuarded;
+    if (await read(isUnused)) await replicator.read("QUORUM");
+    while (await read(isUnused)) await this.#tryToAdopt(stamp);
+    return !(await this.differs(identity));
+  }
+
+  /** @returns undefined if the file is not a database, and so cannot be the original */
+  #identify(): Promise<SourceIdentity | undefined> {
+    return this.identify(this.#file).catch(async (error: unknown) => {
+      if (Object(error).code === "CLOSED" || (await this.deps.read(isUnused))) throw error;
+      return undefined;
+    });
   }
 
   /** The log accepts one upload at a time, and no other file once that one is complete. */
-  async #tryToAdopt(): Promise<void> {
+  async #tryToAdopt(stamp: string): Promise<void> {
     const { replicator, timers } = this.deps;
-    checkMarkerWritable(this.#file);
-    if (this.source === undefined) await this.copySource(this.#file);
+    if (this.source === undefined) await this.#copy(stamp);
     try {
       if (this.source !== undefined) await this.send(this.source);
     } catch (error) {
@@ -95,12 +157,22 @@ export class FileAdoption extends Adoption {
     }
   }
 
-  override checkRefusal(): void {
-    if (this.survey.refusal !== undefined) throw this.survey.refusal;
+  /** AF-2: without a guard file, a cluster that loses its disks would adopt the stale file again. */
+  async #copy(stamp: string): Promise<void> {
+    try {
+      if (!this.deps.definition.isTrial) checkGuardable(this.#file);
+    } catch (error) {
+      throw invalid(
+        `${this.#file} was not adopted, because it cannot become a guard file (${messageOf(error)}): make its directory writable, or copy it to a volume`,
+      );
+    }
+    await this.copySource(this.#file);
+    this.#copiedStamp = stamp;
   }
 
-  protected override describeDifference(file: string): string {
-    return `${file} differs from the file that was adopted, and the replicated database lacks those changes: run every program that writes it with the preload, and move the file away`;
+  async #dropCopy(): Promise<void> {
+    if (this.source !== undefined) await removeDatabase(this.source.copy);
+    this.source = undefined;
   }
 
   async #tryToStart(): Promise<void> {
@@ -138,17 +210,4 @@ function isNew(connection: Connection): boolean {
 
 function isUnused(connection: Connection): boolean {
   return readMetadata(connection).adopted === null && isAdoptable(connection);
-}
-
-/** Creates an empty file, as SQLite does. Applications take a missing one for a new installation. */
-function createPlaceholder(file: string): void {
-  try {
-    writeFileSync(file, "", { flag: "wx" });
-  } catch {
-    // The file exists, or its directory is missing or read-only. The node needs neither.
-  }
-}
-
-function hasBytes(file: string): boolean {
-  return (statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0;
 }

@@ -7,7 +7,7 @@
 export interface SourceReport {
   /** Null if the member has no file, or one without tables. */
   readonly checksum: string | null;
-  /** The path of the marker that an earlier adoption has left; null if there is none. */
+  /** The path of a guard file, or of the marker of an adoption by 0.7.0; null if there is none. */
   readonly marker: string | null;
 }
 
@@ -24,7 +24,7 @@ export function agreeOnSource(reports: SourceReports): Agreement {
   const members = [...reports.keys()].sort();
   const marked = members.find((name) => reports.get(name)?.marker);
   if (marked !== undefined) {
-    const reason = `the cluster has no data, but ${reports.get(marked)?.marker} on ${marked} shows that the file was adopted before and lacks all later writes: correct NORNICDB_DATA_DIR or restore a backup. To start from the file as it is, delete that marker on every member`;
+    const reason = `the cluster has no data, but ${reports.get(marked)?.marker} on ${marked} shows that the database was replicated before: correct NORNICDB_DATA_DIR or restore a backup. To start without that data, delete that file on every member`;
     return { kind: "refused", reason };
   }
   const silent = members.filter((name) => reports.get(name) === null);

@@ -3,6 +3,7 @@ import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { peekIdentity } from "../../../pkg/data-dir/identity.js";
 import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
+import { checkStoppedPath } from "../../../pkg/wiring/sqlite/application-path.js";
 import { withFilesChecked } from "../../check-files.js";
 import type { Client, ClientOptions } from "../client.js";
 import type { Io } from "../io.js";
@@ -81,6 +82,11 @@ function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record
     sync: () => checkSync(directories),
     log: () => checkLog(directories),
     history: () => checkHistory(directories),
+    file: async () => {
+      // A running node reports this as a problem.
+      const found = isLocked(directories) ? undefined : await checkStoppedPath(loaded.config);
+      return found === undefined ? [] : { name: "file", ...found };
+    },
     "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
     backup: async () => (await import("./backup.js")).checkBackup(loaded.config, await find()),
     ports: () => {

@@ -37,6 +37,8 @@ export async function runCluster(plan: Plan): Promise<number> {
   const stop = stopSignal(() => void supervisor.close("SIGKILL"));
   const count = `${nodes.length} ${nodes.length === 1 ? "node" : "nodes"}`;
   display.print(`${count} in mode ${topology.mode}; data in ${dataDir}; Ctrl-C stops all`);
+  const file = process.env.NORNICDB_SQLITE_FILE;
+  if (file) display.print(`this is a trial: ${file} stays as it is, and lacks the nodes' writes`);
   supervisor.writeSettings();
   display.print(`the settings of each node are in ${join(dataDir, "NODE.env")}`);
   let hasFailed = false;

@@ -125,6 +125,7 @@ export class Supervisor implements Controlled {
       ...this.#cluster.environmentOf(id),
       ...withPreload(this.#links.environmentOf(id)),
       NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
+      NORNIC_TRIAL: "1",
     };
     this.#track(
       id,

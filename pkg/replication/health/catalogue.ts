@@ -169,6 +169,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   sqlite_file_modified: { ...NOTICE, remedy: "open the file read-only, and run nornicctl verify" },
   sqlite_source_differs: { ...NOTICE, remedy: "stop the program that writes to the adopted file" },
+  sqlite_file_replaced: { ...ERROR, remedy: "do as the message says; until then, no handle opens" },
+  sqlite_file_unguarded: {
+    ...WARNING,
+    remedy: "put the file into a directory that the node's user can write, and restart",
+  },
   no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },
   region_waiting: { ...WARNING, remedy: REGION_STATUS },
   region_given_up: { ...WARNING, remedy: REGION_STATUS },

@@ -57,6 +57,8 @@ export type ProblemCode =
   | "command_failed"
   | "sqlite_file_modified"
   | "sqlite_source_differs"
+  | "sqlite_file_replaced"
+  | "sqlite_file_unguarded"
   | "no_primary_region"
   | "region_waiting"
   | "region_given_up"

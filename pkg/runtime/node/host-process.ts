@@ -89,6 +89,11 @@ export function afterIfRunning(delayMs: number, run: () => void): void {
   setTimeout(run, delayMs).unref();
 }
 
+/** On the wall clock, like the times of files. */
+export function processStartMs(): number {
+  return performance.timeOrigin;
+}
+
 /** Writes at once, also while the event loop is blocked or the process exits. */
 export function writeStandardError(text: string): void {
   try {

@@ -36,7 +36,7 @@ export interface Progress {
 export function restoreRefused(): Error {
   return notReplicable(
     "a backup into the replicated file",
-    "restore it with nornicctl backup restore",
+    "replace its content with nornicctl sqlite import",
   );
 }
 
@@ -45,7 +45,7 @@ export function checkDestination({ node, nodeOf }: Source, file: string): void {
     statSync(one, { throwIfNoEntry: false, bigint: true }),
   );
   const isReplica = other !== undefined && own?.ino === other.ino && own.dev === other.dev;
-  if (isReplica || nodeOf(file) === node) throw restoreRefused();
+  if (isReplica || nodeOf(file, true) === node) throw restoreRefused();
 }
 
 /** Copies the committed data. It reads one snapshot, because each write would restart the copy. */

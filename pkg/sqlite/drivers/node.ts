@@ -4,8 +4,11 @@ import { closedError } from "../thread.js";
 import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.js";
 import { ReplicaFile, type ReplicaFileDeps } from "./replica-file.js";
 
-/** Returns the node that replicates a file; undefined for a file of the real driver. */
-export type NodeOf = (filename: string) => DriverNode | undefined;
+/**
+ * Returns the node that replicates a file; undefined for a file of the real driver.
+ * @param isCopy - the file is the destination of a backup, and not a database of the application
+ */
+export type NodeOf = (filename: string, isCopy?: boolean) => DriverNode | undefined;
 
 interface DriverNodeDeps extends ReplicaFileDeps {
   readonly client: NodeClient;

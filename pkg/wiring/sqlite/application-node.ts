@@ -16,6 +16,7 @@ import { serveSocket } from "../../sqlite/drivers/server/serve-socket.js";
 import { DriverService } from "../../sqlite/drivers/server/service.js";
 import type { SqliteMachine } from "../../sqlite/machine.js";
 import { ReadStatus } from "../../sqlite/remote/read-status.js";
+import { recordApplicationFile } from "./application-path.js";
 import type { ApplicationSettings } from "./application-settings.js";
 import { openInThisThread } from "./open-in-this-thread.js";
 import { clientVariables } from "./preload/client-variables.js";
@@ -70,6 +71,7 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   const endpoint = await openEndpoint(deps, (socket) =>
     serveSocket(socket, { clients, isSupervised, file: fileForms(location) }),
   );
+  if (endpoint && !definition.isTrial) recordApplicationFile(location.dataDir, location.file);
   const { status } = endpoint ?? {};
   const service = new DriverService({ ...deps, ...readsOf(deps), status });
   const clients: LocalClients = new LocalClients({

@@ -38,7 +38,11 @@ export function applicationSettings(env: Environment): ApplicationSettings {
   const from = fromStartDirectory(sqliteFile);
   return {
     config: forNode(toConfig(sources, SQLITE_KIND)),
-    definition: { ...checkDefinition({ from }), isApplicationFile: true },
+    definition: {
+      ...checkDefinition({ from }),
+      isApplicationFile: true,
+      isTrial: env.NORNIC_TRIAL === "1",
+    },
     logger: loggerOf(loaded),
     sharesBarriers: loaded.origins.get("cluster.read_consistency")?.source === "default",
     warnings,

@@ -11,6 +11,7 @@ import { withHint } from "../../sqlite/drivers/errors.js";
 import { LAUNCH_VARIABLE } from "../../sqlite/drivers/link/frames.js";
 import type { DriverNode } from "../../sqlite/drivers/node.js";
 import { applicationSettings } from "./application-settings.js";
+import { watchOtherFile } from "./other-files.js";
 import { supervisedNode } from "./preload/client-variables.js";
 import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
 import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
@@ -23,7 +24,7 @@ let started: StartedNode | undefined;
  * @returns undefined if the real driver must open this name
  * @throws Error if the name may be the replicated file, and the settings are missing or invalid
  */
-export function nodeOf(filename: string): DriverNode | undefined {
+export function nodeOf(filename: string, isCopy = false): DriverNode | undefined {
   const opened = pathOf(filename);
   if (opened === undefined) return undefined;
   const file = replicatedFile();
@@ -33,6 +34,7 @@ export function nodeOf(filename: string): DriverNode | undefined {
     );
   if (!isSamePath(opened, file)) {
     recordOtherOpen(path.resolve(opened));
+    if (!isCopy) watchOtherFile(path.resolve(opened));
     return undefined;
   }
   recordReplicatedOpen();

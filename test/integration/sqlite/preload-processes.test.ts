@@ -5,31 +5,7 @@ import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
 import { open } from "../../support/sqlite/cluster.js";
-import { OPEN, PRELOAD, PRINT, project } from "../../support/sqlite/project.js";
-
-/** Evaluates each line of its input, and prints the line's number with the result or the error. */
-const SHELL = `${OPEN}
-  const rows = () => db.prepare("SELECT v FROM t").pluck().all().join();
-  let number = 0;
-  require("readline").createInterface({ input: process.stdin }).on("line", async (line) => {
-    const at = ++number;
-    try { console.log("#" + at, String(await eval(line))); } catch (error) { console.log("#" + at, error.code); }
-  });
-  console.log("open");`;
-
-async function shellOf(app: ReturnType<typeof project>, env = {}) {
-  const child = app.start(env, [...PRELOAD, "shell.cjs"]);
-  await child.prints("open");
-  let number = 0;
-  const evaluate = async (line: string) => {
-    const at = ++number;
-    child.stdin.write(`${line}\n`);
-    await child.prints(`#${at} `);
-    return new RegExp(`#${at} (.*)`).exec(child.output.out)?.[1];
-  };
-  const exec = (sql: string) => evaluate(`db.exec(${JSON.stringify(sql)}) && "ok"`);
-  return { ...child, evaluate, exec };
-}
+import { OPEN, PRELOAD, PRINT, project, SHELL, shellOf } from "../../support/sqlite/project.js";
 
 it("serves a child process and a worker thread, also in a directory with a long path", async () => {
   const app = project({
@@ -48,7 +24,7 @@ it("serves a child process and a worker thread, also in a directory with a long 
     err: "",
     out: "rows 0,b\nrows 0,b,2,b\n",
   });
-  expect(fs.readdirSync(app.at(`${dataDir}/local`))).toEqual(["read-status"]);
+  expect(fs.readdirSync(app.at(`${dataDir}/local`))).not.toContain("node.sock");
   expect(fs.statSync(app.at(`${dataDir}/local`)).mode & 0o777).toBe(0o700);
 });
 

@@ -15,7 +15,7 @@ const backedUp = () => ({
   NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
 });
 
-it("AF-2 adopts the file once, leaves it unchanged, and exits after the application's last write", async () => {
+it("adopts the file once, keeps it unchanged, and exits after the application's last write", async () => {
   const app = project(
     {
       "app.mjs": `import Database from "better-sqlite3";
@@ -29,23 +29,11 @@ it("AF-2 adopts the file once, leaves it unchanged, and exits after the applicat
   );
   fs.symlinkSync("app.db", app.at("link.db"));
   const original = fs.readFileSync(app.at("app.db"));
-  expect(await app.run({ EXIT: "1" })).toEqual({ exit: 3, out: "rows old\n", err: "" });
+  const env = { EXIT: "1", NORNICDB_SQLITE_LOCAL_FILES: "other.db" };
+  expect(await app.run(env)).toEqual({ exit: 3, out: "rows old\n", err: "" });
   expect(await app.run()).toEqual({ exit: 0, out: "rows old,last\n", err: "" });
-  expect(fs.readFileSync(app.at("app.db"))).toEqual(original);
+  expect(fs.readFileSync(app.at("app.db.original"))).toEqual(original);
   expect(fs.readFileSync(app.at("other.db"), "latin1")).toContain("plain");
-
-  new Database(app.at("app.db")).exec("UPDATE t SET v = 'stale'").close();
-  expect(await app.run()).toMatchObject({
-    out: "rows old,last,last\n",
-    err: expect.stringContaining("sqlite_source_differs"),
-  });
-  fs.rmSync(app.at("app.db.nornic"), { recursive: true });
-  expect(await app.run()).toMatchObject({
-    exit: 1,
-    err: expect.stringContaining("was adopted before"),
-  });
-  fs.rmSync(app.at("app.db.adopted"));
-  expect(await app.run()).toMatchObject({ exit: 0, out: "rows stale\n" });
 });
 
 it(
@@ -64,9 +52,9 @@ it(
     const run = () => app.run({}, ["--require", PRELOAD[1], "app.cjs"]);
     for (const n of [1, 2])
       expect(await run()).toEqual({ exit: 0, out: `null { n: ${n} }\n`, err: "" });
-    expect(fs.statSync(app.at("app.db")).size).toBe(0);
+    fs.rmSync(app.at("app.db"));
     new Database(app.at("app.db")).exec("CREATE TABLE t (v)").close();
-    expect((await run()).err).toContain("already has another database");
+    expect((await run()).err).toContain("is not the replicated database");
   },
 );
 
@@ -80,7 +68,7 @@ it("warns if the file is never opened, and opens no file without the setting", a
   });
 });
 
-it("AF-2 adopts no file whose marker cannot be written", async () => {
+it("AF-2 adopts no file that cannot become a guard file", async () => {
   const app = project({ "app.cjs": OPEN + PRINT }, "old");
   // Permissions do not restrict root, but the length of a name does.
   const name = "n".repeat(250);
@@ -88,7 +76,7 @@ it("AF-2 adopts no file whose marker cannot be written", async () => {
   fs.symlinkSync(name, app.at("app.db"));
   expect(await app.run({ NORNICDB_SQLITE_FILE: name, NORNICDB_DATA_DIR: "d" })).toMatchObject({
     exit: 1,
-    err: expect.stringMatching(/was not adopted.*marker.*writable/),
+    err: expect.stringMatching(/was not adopted.*guard file.*writable/),
   });
   fs.rmSync(app.at("app.db"));
   expect(await app.run()).toEqual({ exit: 0, out: "rows \n", err: "" });
@@ -245,7 +233,7 @@ it("AF-1 does not start empty while a member is missing", repetition(), async ()
   const holder = project({ "app.cjs": SERVE }, "late");
   apps.push(holder.start(c));
   for (const app of apps) await app.prints("rows late");
-  // The marker does not stop a member that has lost only its own disk.
+  // The guard file does not stop a member that has lost only its own disk.
   await apps[2].stop();
   fs.rmSync(c.NORNICDB_DATA_DIR, { recursive: true });
   await holder.start(c).prints("rows late");
@@ -263,13 +251,18 @@ for (const [mode, ...ids] of [
       const cluster = await freePorts(mode === "multi_region" ? 2 : 3);
       const flags = `--mode ${mode} --cluster-port ${cluster} --http-port 0 --port 0`.split(" ");
       const args = [path.join(ROOT, "dist/cmd/testing/main.js"), "cluster", ...flags, "app.cjs"];
-      const launcher = project({ "app.cjs": SERVE }, "old").start({}, args);
+      const app = project({ "app.cjs": SERVE }, "old");
+      const original = fs.readFileSync(app.at("app.db"));
+      const launcher = app.start({}, args);
+      await launcher.prints("this is a trial");
       for (const id of ids) await launcher.prints(`${id} | rows old`);
       await launcher.prints("the cluster is ready");
       expect(await launcher.stop()).toMatchObject({
         exit: 0,
-        out: expect.not.stringMatching(/not opened|\[sqlite_source/),
+        out: expect.not.stringMatching(/not opened|\[sqlite_(source|file)/),
       });
+      expect(fs.readFileSync(app.at("app.db"))).toEqual(original);
+      expect(fs.readdirSync(app.at(".")).filter((name) => name.startsWith("app.db."))).toEqual([]);
     },
   );
 

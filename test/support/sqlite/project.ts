@@ -14,7 +14,7 @@ import { scratchDirectory } from "./cluster.js";
 export const PRELOAD = ["--import", "nornic-replication/register"];
 export const OPEN = `const db = require("better-sqlite3")("app.db"); db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
 export const PRINT = `console.log("rows", db.prepare("SELECT v FROM t").pluck().all().join());`;
-export const SERVE_OPEN = `${PRINT} setInterval(() => {}, 1000);`;
+export const SERVE_OPEN = `${PRINT} (globalThis.alive = new MessageChannel()).port1.on("message", () => {});`;
 export const SERVE = `${OPEN} ${SERVE_OPEN}`;
 
 /** The directory of an application that has installed this package. */
@@ -51,4 +51,28 @@ export function project(files: Record<string, string>, row?: string) {
     return { exited, stop, prints, signal, output, stdin: child.stdin };
   };
   return { at, start, run: (...args: Parameters<typeof start>) => start(...args).exited };
+}
+
+/** Evaluates each line of its input, and prints the line's number with the result or the error. */
+export const SHELL = `${OPEN}
+  const rows = () => db.prepare("SELECT v FROM t").pluck().all().join();
+  let number = 0;
+  require("readline").createInterface({ input: process.stdin }).on("line", async (line) => {
+    const at = ++number;
+    try { console.log("#" + at, String(await eval(line))); } catch (error) { console.log("#" + at, error.code); }
+  });
+  console.log("open");`;
+
+export async function shellOf(app: ReturnType<typeof project>, env = {}) {
+  const child = app.start(env, [...PRELOAD, "shell.cjs"]);
+  await child.prints("open");
+  let number = 0;
+  const evaluate = async (line: string) => {
+    const at = ++number;
+    child.stdin.write(`${line}\n`);
+    await child.prints(`#${at} `);
+    return new RegExp(`#${at} (.*)`).exec(child.output.out)?.[1];
+  };
+  const exec = (sql: string) => evaluate(`db.exec(${JSON.stringify(sql)}) && "ok"`);
+  return { ...child, evaluate, exec };
 }

@@ -1,4 +1,4 @@
-import { NativeDatabase } from "../../connection.js";
+import { IS_OWN, NativeDatabase } from "../../connection.js";
 import { DriverConnection } from "../connection.js";
 import { cannotOpen } from "../errors.js";
 import type { NodeOf } from "../node.js";
@@ -28,7 +28,7 @@ export function betterSqlite3Module(
     const target = new.target ?? Database;
     const self: object = new.target ? this : Object.create(Database.prototype);
     const isReplicated =
-      typeof filename === "string" && open(self, filename, options, nodeOf, original);
+      typeof filename === "string" && !(IS_OWN in Object(options)) && open(self, filename, options, nodeOf, original);
     return isReplicated ? self : Reflect.construct(base, [filename, options], target);
   }
   Object.setPrototypeOf(Database.prototype, base.prototype);

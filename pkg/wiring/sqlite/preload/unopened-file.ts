@@ -1,8 +1,12 @@
 /** Warns if a preloaded application does not open the replicated file, as with a mistyped path. */
 
 import { subscribe } from "node:diagnostics_channel";
-import { existsSync, statSync } from "node:fs";
-import { afterIfRunning, writeStandardError } from "../../../runtime/node/host-process.js";
+import { statSync } from "node:fs";
+import {
+  afterIfRunning,
+  processStartMs,
+  writeStandardError,
+} from "../../../runtime/node/host-process.js";
 import { fromStartDirectory } from "./start-directory.js";
 
 const WAIT_MS = 30_000;
@@ -60,10 +64,13 @@ function isSuspect(): boolean {
 function wasWrittenDirectly(): boolean {
   const given = process.env.NORNICDB_SQLITE_FILE;
   const file = given && fromStartDirectory(given);
-  if (!file || existsSync(`${file}.adopted`)) return false;
-  const startMs = Date.now() - process.uptime() * 1_000;
+  if (!file) return false;
+  const startMs = processStartMs();
   return [file, `${file}-wal`].some((one) => {
     const stats = statSync(one, { throwIfNoEntry: false });
-    return stats !== undefined && stats.size > 0 && stats.mtimeMs > startMs;
+    // The size of a guard file is no multiple of a page.
+    const isDatabase =
+      stats !== undefined && stats.size > 0 && (one !== file || stats.size % 512 === 0);
+    return isDatabase && stats.mtimeMs > startMs;
   });
 }

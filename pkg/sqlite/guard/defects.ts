@@ -1,0 +1,23 @@
+/** What is wrong at an application's path, with the commands that keep either side. */
+
+import type { Guard } from "./guard-file.js";
+
+export function guardDeleted(file: string): string {
+  return `the guard file ${file} was deleted, which does not reset the replicated database: restart the node to keep that database, or replace its content with nornicctl sqlite import`;
+}
+
+export function guardReplaced(file: string): string {
+  return `${file} is not the replicated database, which lacks its content: a program has written or replaced it without the preload. Run mv ${file} ${file}.new, with its -wal file, and restart the node. That keeps the replicated database; to keep the file instead, then run nornicctl sqlite import ${file}.new`;
+}
+
+export function notAdopted(file: string): string {
+  return `a program has written ${file} without the preload, and the replicated database is empty: run the application with the preload and better-sqlite3 or sqlite3, whose next open adopts the file`;
+}
+
+export function trialDiffers(file: string): string {
+  return `${file} differs from the database of this trial: to try it again with that file, delete the launcher's data directory`;
+}
+
+export function guardIsForeign(file: string, { dataDir }: Guard, ownDataDir: string): string {
+  return `${file} belongs to the database in ${dataDir}, but ${ownDataDir} holds another one: correct NORNICDB_DATA_DIR. To use this one regardless, delete the guard file, and restart`;
+}
