@@ -12,7 +12,7 @@ export function requireGraph(endpoint: string, discovery: Json, code: string): v
     "hrana" in discovery
       ? [
           "is a SQLite node",
-          "run statements with nornicctl sql; to load a dump, run sqlite3 new.db < dump.sql and start a new database with nornicd sqlite --from new.db",
+          "run statements with nornicctl sql; to load a dump, run sqlite3 new.db < dump.sql and nornicctl sqlite import new.db, or start a new database with nornicd sqlite --from new.db",
         ]
       : [
           "serves only health and administration",

@@ -38,6 +38,7 @@ import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
 import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.js";
 import { salvageScript } from "./commands/salvage-script.js";
 import type { SkipEntryOptions } from "./commands/skip-entry.js";
+import { addSqliteCommands } from "./commands/sqlite/commands.js";
 import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
 import { history, lag, status, verify } from "./commands/status.js";
 import type { StateOptions } from "./commands/stopped-state.js";
@@ -166,6 +167,13 @@ function buildProgram(io: Io, print: Print): Command {
   addSetAsideCommands(program, actions);
   addSnapshotCommands(program, actions);
   addBackupCommands(program, { io, print, withSettings, count });
+  addSqliteCommands(program, {
+    io,
+    print,
+    withSettings,
+    count,
+    clientOf: (one) => clientOf(one, io),
+  });
   addConfigCommands(program, actions);
   addDoctor(program, actions);
   groupHelpByTask(program);

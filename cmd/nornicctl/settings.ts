@@ -1,6 +1,6 @@
 import type { LoadedConfig } from "../../pkg/config/index.js";
 import { type DataDirectories, directoriesIn } from "../../pkg/data-dir/layout.js";
-import { loadSettings } from "../../pkg/wiring/settings/load-settings.js";
+import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.js";
 import type { Io } from "./io.js";
 import { chownToDirectoryOwner } from "./owner.js";
 
@@ -11,7 +11,11 @@ export interface SettingsOptions {
 
 /** @throws ConfigError listing every problem */
 export function settingsFrom({ config, dataDir }: SettingsOptions, io: Io): LoadedConfig {
-  const loaded = loadSettings({ env: io.env, flags: { "data-dir": dataDir }, file: config });
+  const loaded = loadApplicationSettings({
+    env: io.env,
+    flags: { "data-dir": dataDir },
+    file: config,
+  });
   io.onExit?.(() => chownToDirectoryOwner(directoriesOf(loaded)));
   return loaded;
 }

@@ -48,6 +48,8 @@ function describe(command: SqliteCommand, tail: () => Iterable<Entry>): CommandS
       return { sql: comment(`migration ${body[1]}, which the application applies:\n${body[2]}`) };
     case "adopt":
       return incomplete("the adoption of a SQLite file");
+    case "import":
+      return incomplete("the import of a SQLite file, which replaced the database");
     default:
       return { sql: comment(`an internal entry (${body[0]})`) };
   }

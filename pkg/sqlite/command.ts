@@ -1,6 +1,6 @@
 /**
  * The format of log entries. The data of a command is a random seed, the sender's SQLite version in
- * four bytes, and the body as JSON. A chunk of an adopted file follows after a newline.
+ * four bytes, and the body as JSON. A chunk of an adopted or imported file follows after a newline.
  */
 
 import { crc32 } from "node:zlib";
@@ -34,7 +34,10 @@ export type CommandBody =
   | readonly [kind: "declare", version: number, functions: readonly string[], replaces: boolean]
   | readonly [kind: "flags", changes: FlagChanges]
   | readonly [kind: "chunk", checksum: string, number: number]
-  | readonly [kind: "adopt", checksum: string, chunks: number];
+  | readonly [kind: "adopt", checksum: string, chunks: number]
+  | readonly [kind: "stage", id: string, number: number]
+  | readonly [kind: "unstage", id: string]
+  | readonly [kind: "import", id: string, chunks: number, since: number | null];
 
 export interface SqliteCommand {
   readonly body: CommandBody;
@@ -178,6 +181,14 @@ function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
     case "chunk":
     case "adopt":
       return typeof first === "string" && isSafeCount(second) && hasChunk === (kind === "chunk");
+    case "stage":
+      return typeof first === "string" && isSafeCount(second) && hasChunk;
+    case "unstage":
+      return typeof first === "string";
+    case "import":
+      return (
+        typeof first === "string" && isSafeCount(second) && (third === null || isSafeCount(third))
+      );
     default:
       return false;
   }

@@ -31,6 +31,7 @@ import { libraryVersion } from "./connection.js";
 import type { CheckedDefinition } from "./definition.js";
 import { invalid } from "./errors.js";
 import { EXECUTE_FIRST_LEVEL } from "./execution.js";
+import { Importer } from "./importer.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { SqliteMachine } from "./machine.js";
 import { ReaderPermit, type ReadPass } from "./remote/reader-permit.js";
@@ -74,6 +75,7 @@ export type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | P
 
 export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHandle {
   readonly path: string;
+  readonly importer: Importer;
   readonly #deps: SqliteNodeDeps;
   readonly #sender: Sender;
   readonly #setup: Setup;
@@ -97,6 +99,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.#deps = deps;
     this.#sender = new Sender(replicator, header);
     this.#outerWrites = new OuterWrites(deps.timers);
+    this.importer = new Importer({ ...deps, sender: this.#sender });
     this.#setup = new Setup({ ...deps, sender: this.#sender });
     this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
     this.#connectionDeps = {

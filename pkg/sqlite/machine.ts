@@ -65,6 +65,8 @@ export class SqliteMachine implements StateMachine {
   otherReaders: { closeAll(): Promise<void> } | undefined;
   /** Each ends the queries of the application's other threads or processes. */
   readonly recallReaders = new Set<() => Promise<void> | void>();
+  /** Called when an import has replaced the database, also through a snapshot. */
+  readonly importListeners = new Set<() => void>();
   /** Set by `serveReclaim`, because it needs the running node. */
   reclaimSpace?: () => Promise<ReclaimedSpace>;
   readonly #snapshots: ReplicaSnapshots;
@@ -202,8 +204,9 @@ export class SqliteMachine implements StateMachine {
       calls.call("applyBatch", [packed, outcomes], [packed.bytes.buffer as ArrayBuffer]),
     );
     const results = unpackResults(response.results);
-    const hasAdopted = response.status.adopted !== this.#status.adopted;
-    this.#status = response.status;
+    const { adopted, imported } = this.#status;
+    const hasAdopted = response.status.adopted !== adopted || response.status.imported !== imported;
+    this.#setStatus(response.status);
     this.#walSpace.onApplied(response.status.walBytes);
     if (hasAdopted) this.feed.reset(this.#status.position);
     else this.feed.publish(entries, results);
@@ -261,7 +264,7 @@ export class SqliteMachine implements StateMachine {
       writeFileSync(received, "");
       await writeAndClose(nodeFileSystem().open(received, "write"), chunks);
       await this.#attaching;
-      this.#status = await this.#writer.calls.call("restore", [received, expected]);
+      this.#setStatus(await this.#writer.calls.call("restore", [received, expected]));
       this.content.isSuspect = false;
       this.feed.reset(this.#status.position);
       return this.#status.position;
@@ -294,6 +297,12 @@ export class SqliteMachine implements StateMachine {
       this.#snapshots.closeFile();
       this.#deps.onClosed?.();
     }
+  }
+
+  #setStatus(status: WriterStatus): void {
+    const hasImported = status.imported !== this.#status.imported;
+    this.#status = status;
+    if (hasImported) for (const listener of this.importListeners) listener();
   }
 
   #onMessage(message: FromWriter): void {

@@ -6,6 +6,8 @@ import { StateMachineError } from "../replication/ports/index.js";
 import type { VersionedFormat } from "../state-machine/versions.js";
 import type { ClientFlags } from "./client-flags.js";
 import { type Connection, selectColumn } from "./connection.js";
+import { INTERNAL_PREFIX } from "./sql/local-state.js";
+import { quoteName } from "./sql/tokens.js";
 
 const LAYOUT = 1;
 const FIRST_LEVEL = 8;
@@ -39,6 +41,20 @@ export interface Metadata {
   clientFlags?: ClientFlags;
   /** The checksum of the adopted file. */
   adopted: string | null;
+  /** The last import that has begun. `writeIndex` is the last command before it that was not one of an import. */
+  staging?:
+    | {
+        readonly id: string;
+        readonly chunks: number;
+        /** Of its last entry. */
+        readonly index: number;
+        readonly writeIndex: number;
+        /** Why the chunks cannot be installed. */
+        readonly defect?: string;
+      }
+    | undefined;
+  /** The last import that was installed. */
+  imported?: { readonly id: string; readonly index: number };
   /** The last executed command that a deferred foreign key failed at its commit. */
   failedCommitIndex?: number;
 }
@@ -106,4 +122,14 @@ export function formatOf(metadata: Metadata, newestVersion: number): VersionedFo
     newestVersion,
     isEmpty: commandIndex === 0,
   };
+}
+
+/** Makes a copy of the replica a plain database. */
+export function dropInternalTables(copy: Connection): void {
+  const query = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB ?";
+  const drops = selectColumn<string>(copy, query, `${INTERNAL_PREFIX}*`).map(
+    (name) => `DROP TABLE ${quoteName(name)};`,
+  );
+  // The tables hold the results of recent writes, which must not remain in free pages.
+  copy.exec(`PRAGMA secure_delete = ON; BEGIN; ${drops.join("")} COMMIT`);
 }

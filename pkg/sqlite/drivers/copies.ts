@@ -1,16 +1,9 @@
 /** Copies of the database as plain SQLite files, without the node's own tables. */
 
 import { statSync } from "node:fs";
-import {
-  type Connection,
-  connect,
-  NativeDatabase,
-  selectColumn,
-  withConnection,
-} from "../connection.js";
+import { type Connection, connect, NativeDatabase, withConnection } from "../connection.js";
 import { notReplicable, SqliteError } from "../errors.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
+import { dropInternalTables } from "../metadata.js";
 import type { LocalReader } from "./local-reader.js";
 import type { DriverNode, NodeOf } from "./node.js";
 import type { Steps } from "./protocol.js";
@@ -118,13 +111,4 @@ export function* vacuumInto(
     reader.prepare("VACUUM INTO ?").run(destination);
     withConnection(String(destination), dropInternalTables);
   });
-}
-
-function dropInternalTables(copy: Connection): void {
-  const query = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB ?";
-  const drops = selectColumn<string>(copy, query, `${INTERNAL_PREFIX}*`).map(
-    (name) => `DROP TABLE ${quoteName(name)};`,
-  );
-  // The tables hold the results of recent writes, which must not remain in free pages.
-  copy.exec(`PRAGMA secure_delete = ON; BEGIN; ${drops.join("")} COMMIT`);
 }

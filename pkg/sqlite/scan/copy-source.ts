@@ -24,13 +24,17 @@ export interface SourceIdentity {
  * because even a read-only connection creates files beside it.
  * @throws ReplicationError `INVALID`
  */
-export async function copySource(source: string, target: string): Promise<SourceIdentity> {
+export async function copySource(
+  source: string,
+  target: string,
+  purpose = "adopted",
+): Promise<SourceIdentity> {
   try {
     const identity = await copyAndIdentify(fs.realpathSync(source), target);
     withConnection(target, checkSource);
     return identity;
   } catch (error) {
-    throw invalid(`${source} cannot be adopted: ${(error as Error).message}`);
+    throw invalid(`${source} cannot be ${purpose}: ${(error as Error).message}`);
   }
 }
 

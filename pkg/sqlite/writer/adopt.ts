@@ -3,12 +3,11 @@
  * every backup like any other write. The chunks wait in a table until the last entry installs them.
  */
 
-import { appendFileSync } from "node:fs";
 import { ReplicationError } from "../../replication/errors.js";
 import { schemaObjects } from "../catalog.js";
-import { type Connection, withConnection } from "../connection.js";
+import type { Connection } from "../connection.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import { appliedMigrations, createInternalTables, type Metadata } from "../metadata.js";
+import { appliedMigrations, type Metadata } from "../metadata.js";
 
 /** Rejects a write during an adoption, or discards an adoption that its sender has abandoned. */
 export function checkNoUpload(metadata: Metadata, nowMs: number): void {
@@ -46,37 +45,8 @@ export function addChunk(
   if (metadata.upload?.checksum !== checksum) checkNoUpload(metadata, atMs);
   const chunks = metadata.upload?.chunks ?? 0;
   if (number !== chunks || bytes === undefined) return chunks;
-  if (number === 0) connection.exec("DELETE FROM _nornic_chunks");
+  if (number === 0) connection.exec("DELETE FROM _nornic_chunks WHERE number >= 0");
   connection.prepare("INSERT INTO _nornic_chunks VALUES (?, ?)").run(number, bytes);
   metadata.upload = { checksum, chunks: chunks + 1, atMs };
   return chunks + 1;
-}
-
-/** Writes the uploaded file to `target`, with this database's position and idempotency cache. */
-export function assemble(
-  connection: Connection,
-  metadata: Metadata,
-  target: string,
-  reportProgress: () => void,
-): void {
-  const chunks = connection.prepare("SELECT bytes FROM _nornic_chunks ORDER BY number").pluck();
-  for (const bytes of chunks.iterate()) {
-    appendFileSync(target, bytes as Buffer);
-    reportProgress();
-  }
-  withConnection(target, (adopted) => {
-    adopted.exec("BEGIN");
-    createInternalTables(adopted);
-    // ATTACH would fail for a file in UTF-16.
-    for (const table of ["_nornic_requests", "_nornic_results"]) {
-      const select = connection.prepare(`SELECT * FROM ${table}`).raw();
-      const insert = adopted.prepare(
-        `INSERT INTO ${table} VALUES (${select.columns().map(() => "?")})`,
-      );
-      for (const row of select.iterate()) insert.run(row);
-    }
-    const json = JSON.stringify({ ...metadata, upload: null, adopted: metadata.upload?.checksum });
-    adopted.prepare("UPDATE _nornic_state SET json = ?").run(json);
-    adopted.exec("COMMIT");
-  });
 }

@@ -13,7 +13,13 @@ import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry
 import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
 import { CLIENT_FLAGS_LEVEL } from "../client-flags.js";
-import { commandChecksum, decodeCommand, type SqliteCommand, senderVersion } from "../command.js";
+import {
+  type CommandBody,
+  commandChecksum,
+  decodeCommand,
+  type SqliteCommand,
+  senderVersion,
+} from "../command.js";
 import { type Connection, libraryVersion, type Statement } from "../connection.js";
 import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
 import {
@@ -29,6 +35,7 @@ import { formatOf, type Metadata, readMetadata } from "../metadata.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
+import { IMPORT_LEVEL, isImportBody, mayInstall } from "./import.js";
 import { isVacuum } from "./maintenance.js";
 import { type Outcome, Requests } from "./requests.js";
 import { hasAllParts } from "./transcript-parts.js";
@@ -111,14 +118,14 @@ export class Applier {
     this.rollBack();
   }
 
-  /** @returns false, with nothing applied, if the uploaded file must be installed first */
-  apply(logged: Entry, held?: HeldCommand): boolean {
+  /** @returns the command, with nothing applied, if the file that it names must be installed first */
+  apply(logged: Entry, held?: HeldCommand): CommandBody | undefined {
     const entry = logged.kind === "level" ? this.#raiseVersion(logged) : logged;
     const decoded = held?.decoded ?? decodeEntry(entry);
     if (decoded === undefined) {
       if (entry.kind === "command") this.#deps.onResult(entry, malformedCommand(entry));
       this.#skip(entry);
-      return true;
+      return undefined;
     }
     const { index, term } = entry;
     const { requestId, timestampMs } = decoded;
@@ -130,11 +137,13 @@ export class Applier {
     if (known !== undefined || command === undefined) {
       this.#deps.onResult(entry, known ?? toResult(index, MALFORMED));
       this.#skip(entry);
-      return true;
+      return undefined;
     }
     const [kind, checksum, chunks] = command.body;
     const { upload } = this.metadata;
-    if (kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks) return false;
+    if (kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks)
+      return command.body;
+    if (mayInstall(this.metadata, command.body)) return command.body;
     const { data } = command;
     const expected =
       kind === "call" && !execution ? this.#deps.outcomes?.expected(entry) : undefined;
@@ -157,7 +166,7 @@ export class Applier {
       this.#checkSqliteVersion(data);
       this.#execute(request);
     }
-    return true;
+    return undefined;
   }
 
   /** Whether the request id decides the result of a command at `index`. */
@@ -201,6 +210,8 @@ export class Applier {
   #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
     const command = decodeCommand(type, data);
     if (command?.body[0] === "flags" && this.metadata.level < CLIENT_FLAGS_LEVEL) return undefined;
+    if (command && isImportBody(command.body) && this.metadata.level < IMPORT_LEVEL)
+      return undefined;
     if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
     const kind = command?.body[0];
     return kind === "statement" || kind === "commit" || kind === "part" ? undefined : command;

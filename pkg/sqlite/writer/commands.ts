@@ -15,6 +15,7 @@ import { addChunk, checkNoUpload } from "./adopt.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import type { EntryContext } from "./entry-functions.js";
 import { checkResultSize, type Executor } from "./executor.js";
+import { isImportBody, runImportStep } from "./import.js";
 import { isVacuum } from "./maintenance.js";
 import { migrate } from "./migrate.js";
 import { replay } from "./recording.js";
@@ -75,6 +76,8 @@ export function runCommand(
     return stringify(addChunk(connection, metadata, part));
   }
   checkNoUpload(metadata, entry.timestampMs);
+  if (isImportBody(body))
+    return stringify(runImportStep(connection, metadata, body, { index: entry.index, chunk }));
   if (body[0] === "migrate")
     return stringify(migrate(connection, executor, body[1], body[2], metadata.level));
   if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);

@@ -18,7 +18,8 @@ import {
 import { SQLITE_LIMITS } from "../limits.js";
 
 const NEWLINE = 0x0a;
-const CLEAR = "DELETE FROM _nornic_chunks";
+/** Negative numbers belong to an import. */
+const CLEAR = "DELETE FROM _nornic_chunks WHERE number >= 0";
 
 /** @returns the payloads of the parts, and the execution of the call that follows them */
 export function splitTranscript(
@@ -72,7 +73,7 @@ export function joinTranscript(connection: Connection, execution: Execution): Ex
   if (execution.parts === undefined) return execution;
   const parts = selectColumn<Buffer>(
     connection,
-    "SELECT bytes FROM _nornic_chunks ORDER BY number",
+    "SELECT bytes FROM _nornic_chunks WHERE number >= 0 ORDER BY number",
   );
   connection.exec(CLEAR);
   return withParts(execution, parts);

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Position } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
@@ -14,6 +15,7 @@ import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
+import type { CommandBody } from "../command.js";
 import {
   type Connection,
   connect,
@@ -34,9 +36,10 @@ import {
 } from "../files.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { createInternalTables, formatOf, type Metadata, readMetadata } from "../metadata.js";
-import { assemble } from "./adopt.js";
 import { Applier } from "./applier.js";
+import { assemble } from "./assemble.js";
 import type { WriterCallbacks } from "./callbacks.js";
+import { keepReplaced } from "./import.js";
 import { dropRowidGuards } from "./rowid-guards.js";
 import { Speculation } from "./speculation.js";
 
@@ -55,6 +58,8 @@ export interface WriterDeps {
 export interface WriterStatus
   extends Pick<Metadata, "position" | "timestampMs" | "commandIndex" | "adopted"> {
   readonly format: VersionedFormat;
+  /** The id of the last import. */
+  readonly imported: string | undefined;
   /** The size of the WAL file before the last batch. */
   readonly walBytes: number;
 }
@@ -89,7 +94,15 @@ export class Writer {
     const { timestampMs, commandIndex, adopted } = metadata;
     const format = Object.assign(formatOf(metadata, this.#deps.newestVersion), this.#engine);
     const { walBytes } = this.#files;
-    return { position: this.#position, walBytes, format, timestampMs, commandIndex, adopted };
+    return {
+      position: this.#position,
+      walBytes,
+      format,
+      timestampMs,
+      commandIndex,
+      adopted,
+      imported: metadata.imported?.id,
+    };
   }
 
   applyBatch(entries: readonly Entry[], reportProgress: () => void): ApplyResult[] {
@@ -105,7 +118,8 @@ export class Writer {
       if (held.length === 0) this.#applier.detectOtherWriters();
       for (const [at, entry] of entries.entries()) {
         if (entry.index <= this.#applier.committed.index) continue;
-        while (!this.#applier.apply(entry, held[at])) this.#installUpload(reportProgress);
+        const installs = this.#applier.apply(entry, held[at]);
+        if (installs !== undefined) this.#install(entry, installs, reportProgress);
         reportProgress();
       }
       this.#applier.commit();
@@ -241,23 +255,38 @@ export class Writer {
     return error;
   }
 
-  #installUpload(reportProgress: () => void): void {
-    const adopted = temporaryFile(this.#deps.file);
+  /** Replaces the file by that of an adoption or an import, and then applies its entry. */
+  #install(entry: Entry, body: CommandBody, reportProgress: () => void): void {
+    const { file } = this.#deps;
+    const target = temporaryFile(file);
+    const applyEntry = (): void => {
+      invariant(this.#applier.apply(entry) === undefined, "a file must be installed only once");
+      this.#applier.commit();
+    };
     try {
       this.#applier.commit();
-      assemble(this.#connection, this.#applier.metadata, adopted, reportProgress);
-      this.#replace(adopted);
+      const isAssembled = assemble(this.#connection, this.#applier.metadata, {
+        body,
+        target,
+        index: entry.index,
+        reportProgress,
+      });
+      const keep = body[0] === "import" ? () => keepReplaced(file, entry.index) : undefined;
+      // No snapshot may have the new content at the position before the entry.
+      if (isAssembled) this.#replace(target, keep, applyEntry);
+      else applyEntry();
     } finally {
-      rmSync(adopted, { force: true });
+      rmSync(target, { force: true });
     }
   }
 
-  #replace(replacement: string): void {
+  #replace(replacement: string, whileClosed?: () => void, beforeReaders?: () => void): void {
     const { file, callbacks } = this.#deps;
     syncFileNow(replacement);
     callbacks.withoutReaders(() => {
       try {
         this.#disconnect();
+        whileClosed?.();
         replaceDatabase(file, replacement);
         this.#connection = openForWriting(this.#deps);
         this.#files = new OpenFiles(file);
@@ -269,6 +298,7 @@ export class Writer {
         );
         throw this.#failure;
       }
+      beforeReaders?.();
     });
   }
 

@@ -23,8 +23,7 @@ export function checkModeChange(
   log: LogSummary,
   fileSystem: FileSystem,
 ): void {
-  const kept = new MembersFile(fileSystem, directory).read();
-  const isMember = log.outline().configs.length > 0 || kept.configs.length > 0;
+  const isMember = hasMembership(directory, log, fileSystem);
   if (raft === undefined) {
     if (isMember) {
       throw wrongMode(
@@ -45,6 +44,11 @@ export function checkModeChange(
   checkKeepsPrimaryRegion({ raft, directory }, log, fileSystem);
   if (!isMember && log.last.index > 0)
     checkNonMember(raft, { directory, identity }, log, fileSystem);
+}
+
+export function hasMembership(directory: string, log: LogSummary, fileSystem: FileSystem): boolean {
+  const kept = new MembersFile(fileSystem, directory).read();
+  return log.outline().configs.length > 0 || kept.configs.length > 0;
 }
 
 /** @throws ReplicationError `INVALID` if a member with a recorded region would run active-active */

@@ -1,4 +1,4 @@
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { digestHash } from "../../backup/entry-codec.js";
 import { BackupError } from "../../backup/errors.js";
@@ -7,28 +7,34 @@ import { requireSpace } from "../../replication/ports/disk-space.js";
 import { silentLogger } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { systemError } from "../../runtime/node/system-error.js";
 import { threadProgram } from "../../runtime/node/threads.js";
-import { connect, selectColumn } from "../../sqlite/connection.js";
+import { withConnection } from "../../sqlite/connection.js";
 import { SqliteMachine } from "../../sqlite/machine.js";
+import { dropInternalTables } from "../../sqlite/metadata.js";
 import type { ApplicationContent } from "./stage-application.js";
 
+type Content = Omit<ApplicationContent, "position">;
+
 /**
- * Replays a backup of `openSqlite` without the application, into a plain SQLite file that appears
+ * Replays a snapshot and a log of `openSqlite` without the application, into a plain SQLite file that appears
  * only when it is complete.
  * @throws BackupError
  */
-export async function restoreSqliteFile(
-  content: ApplicationContent,
-  target: string,
-): Promise<void> {
+export async function restoreSqliteFile(content: Content, target: string): Promise<void> {
   const bytes = content.sizeBytes ?? 0;
   requireSpace(nodeFileSystem(), { task: "the restore", directory: dirname(target), bytes });
   const directory = mkdtempSync(`${target}.restoring-`);
   const file = join(directory, "main.db");
   try {
     await replayInto(file, content);
-    dropInternalTables(file);
+    withConnection(file, (connection) => {
+      connection.pragma("journal_mode = DELETE");
+      dropInternalTables(connection);
+    });
     syncFileNow(file);
+    if (existsSync(target))
+      throw systemError("EEXIST", `${target} has appeared, and was not overwritten`);
     renameSync(file, target);
     syncDirectoryNow(dirname(target));
   } finally {
@@ -36,7 +42,7 @@ export async function restoreSqliteFile(
   }
 }
 
-async function replayInto(file: string, content: ApplicationContent): Promise<void> {
+async function replayInto(file: string, content: Content): Promise<void> {
   let called: string | undefined;
   // The machine would reject the call of an unknown function, and continue without its writes.
   const functions = new Proxy(
@@ -79,16 +85,5 @@ async function replayInto(file: string, content: ApplicationContent): Promise<vo
     }
   } finally {
     await machine.close();
-  }
-}
-
-function dropInternalTables(file: string): void {
-  const connection = connect(file, "write");
-  try {
-    connection.pragma("journal_mode = DELETE");
-    const sql = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name GLOB '_nornic_*'";
-    for (const name of selectColumn(connection, sql)) connection.exec(`DROP TABLE "${name}"`);
-  } finally {
-    connection.close();
   }
 }

@@ -9,6 +9,7 @@ import { ANY } from "../../admin/http/schemas.js";
 import { SERVICE_LIMITS } from "../../admin/limits.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Metrics } from "../../runtime/index.js";
+import { addImportRoutes } from "./import-routes.js";
 import type { Transactions } from "./transactions.js";
 
 /** The routes and metrics that a SQLite node adds to its admin listener. */
@@ -17,7 +18,10 @@ export function sqliteAdmin(transactions: Transactions, metrics: Metrics): Admin
   const set = (name: string, help: string, value = 0): void => metrics.gauge(name, help).set(value);
   listener?.streams.recordIn(metrics);
   return {
-    addRoutes: (app, context) => addTransactionRoutes(app, context, transactions),
+    addRoutes(app, context) {
+      addTransactionRoutes(app, context, transactions);
+      addImportRoutes(app, context, transactions.node);
+    },
     discovery: () => ({ hrana: hranaUrl }),
     async measure() {
       const gate = await transactions

@@ -4,6 +4,7 @@ import type { AnyReplicator } from "../../replication/client/index.js";
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import type { GateRequest, LockStatus } from "../../sqlite/gate/protocol.js";
+import type { Importer } from "../../sqlite/importer.js";
 
 /** The topic, its request and its response are a peer format. */
 const TOPIC = "sqlite transactions";
@@ -11,6 +12,7 @@ const RESPONSE_MS_MAX = 2_000;
 
 interface InspectedNode {
   readonly replicator: AnyReplicator;
+  readonly importer: Importer;
   readonly hranaUrl?: string | undefined;
   readonly listener?: HranaServer | undefined;
 }

@@ -5,6 +5,7 @@ import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { decodeCommand } from "../../../pkg/sqlite/command.js";
 import { selectAll, withConnection } from "../../../pkg/sqlite/connection.js";
 import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/execution.js";
+import { readMetadata } from "../../../pkg/sqlite/metadata.js";
 import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
@@ -66,6 +67,23 @@ function executingPair(number = 9) {
   };
   return { leader, follower, execute, log };
 }
+
+it("pins the entries of an import", () => {
+  const { leader, log } = executingPair(12);
+  const commands = {
+    stage: command(["stage", "i", 0], Buffer.from("SQLite")),
+    refused: command(["import", "i", 1, 0]),
+    unstage: command(["unstage", "i"]),
+  };
+  const cases: Cases = {};
+  for (const [name, one] of Object.entries(commands)) {
+    const [result] = leader.apply([log.plain(one)]);
+    cases[name] = one.data;
+    cases[`${name} result`] = `${result?.ok ? result.value : result?.message}`;
+  }
+  cases.state = JSON.stringify(withConnection(leader.file, readMetadata).staging);
+  expectFixture("sqlite-import", cases);
+});
 
 it("pins the commands that the leader executes first", async () => {
   const { leader, follower, execute } = executingPair();

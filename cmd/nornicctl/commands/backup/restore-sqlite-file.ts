@@ -14,17 +14,23 @@ interface Source extends ApplicationContent {
 
 /** Implements `restore --sqlite-file`. */
 export async function restoreToFile(source: Source, path: string): Promise<CommandResult> {
-  const file = resolve(path);
   if (source.model !== STORED_SQLITE.name)
     throw usageError(
       `the backup holds ${storedKind(source.model).description}`,
       "omit --sqlite-file",
     );
+  const file = newSqliteFile(path);
+  await restoreSqliteFile(source, file);
+  const json = { file, position: source.position.index, ...source.details };
+  return { exit: EXIT.ok, json, text: table(Object.entries(json).map((row) => row.map(String))) };
+}
+
+/** @returns the absolute path of a database that can be created without overwriting anything */
+export function newSqliteFile(path: string): string {
+  const file = resolve(path);
   // SQLite would apply a leftover journal to the new file.
   const existing = ["", "-wal", "-journal"].map((suffix) => file + suffix).find(existsSync);
   if (existing !== undefined) throw usageError(`${existing} exists`, "name a new file");
   if (!existsSync(dirname(file))) throw usageError(`${dirname(file)} does not exist`, "create it");
-  await restoreSqliteFile(source, file);
-  const json = { file, position: source.position.index, ...source.details };
-  return { exit: EXIT.ok, json, text: table(Object.entries(json).map((row) => row.map(String))) };
+  return file;
 }

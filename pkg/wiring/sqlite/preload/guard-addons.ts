@@ -13,7 +13,7 @@ export function guardAddons(): void {
     if (!/sqlite/i.test(filename)) return;
     const { exports } = module as { exports?: { Database?: Constructor } };
     if (typeof exports?.Database !== "function") return;
-    const guarded = new Proxy(exports.Database, {
+    const guarded: Constructor = new Proxy(exports.Database, {
       construct(target, args, newTarget) {
         if (typeof args[0] === "string") substitutes().refuseIfReplicated(args[0]);
         return Reflect.construct(target, args, newTarget === guarded ? target : newTarget);

@@ -1,0 +1,108 @@
+import { existsSync } from "node:fs";
+import type { LoadedConfig } from "../../../../pkg/config/index.js";
+import { sqliteFile } from "../../../../pkg/data-dir/layout.js";
+import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
+import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
+import { restoreSqliteFile } from "../../../../pkg/wiring/restore/sqlite-file.js";
+import { applicationFileOf } from "../../../../pkg/wiring/sqlite/application-path.js";
+import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/plain-files.js";
+import { EXIT } from "../../../exit-codes.js";
+import type { Client, ClientOptions } from "../../client.js";
+import { isRunning } from "../../doctor/data.js";
+import { Failure, usageError } from "../../failure.js";
+import type { Io } from "../../io.js";
+import { bytesText, type CommandResult, table } from "../../output.js";
+import { type SettingsOptions, settingsFrom } from "../../settings.js";
+import { newSqliteFile } from "../backup/restore-sqlite-file.js";
+import { withStoppedNode } from "../stopped-state.js";
+import { requireSqlite } from "./import.js";
+
+interface Exported {
+  readonly position: number;
+  /** Why the file may lack acknowledged writes. */
+  readonly warning?: string | undefined;
+}
+
+export async function sqliteExport(
+  path: string,
+  options: SettingsOptions & ClientOptions,
+  client: Client,
+  io: Io,
+): Promise<CommandResult> {
+  const file = newSqliteFile(path);
+  const isRemote =
+    (options.endpoint ?? (options.dataDir ? undefined : io.env.NORNICDB_ENDPOINT)) !== undefined;
+  const loaded = isRemote ? undefined : settingsFrom(options, io);
+  const isStopped = loaded && existsSync(sqliteFile(loaded.config)) && !isRunning(loaded.config);
+  const exported = isStopped
+    ? await whileStopped(loaded, (write) => write(file))
+    : await download(client, file, io);
+  return resultOf({ file, ...exported });
+}
+
+export async function sqliteLeave(options: SettingsOptions, io: Io): Promise<CommandResult> {
+  const loaded = settingsFrom(options, io);
+  const { config } = loaded;
+  const file = applicationFileOf(config);
+  if (file === undefined)
+    throw usageError(
+      `${config.dataDir} belongs to no application's file`,
+      "set NORNICDB_SQLITE_FILE",
+    );
+  const exported = await whileStopped(loaded, (write) => replaceGuard(file, write));
+  const next = `start the application without run or the preload; ${config.dataDir} is unchanged, and can then be deleted`;
+  return resultOf({ file, ...exported, next });
+}
+
+function resultOf(json: Exported & { file: string; next?: string }): CommandResult {
+  const rows = Object.entries(json).filter(([, value]) => value !== undefined);
+  return { exit: EXIT.ok, json: { ...json }, text: table(rows.map((row) => row.map(String))) };
+}
+
+function whileStopped(
+  loaded: LoadedConfig,
+  use: (write: (target: string) => Promise<Exported>) => Promise<Exported>,
+): Promise<Exported> {
+  return withStoppedNode(loaded, { access: "read" }, async (node) => {
+    if (node.kind.name !== STORED_SQLITE.name)
+      throw usageError(`${node.dataDir} holds ${node.kind.description}`, "correct --data-dir");
+    return use(async (target) => {
+      const { position, undecided, isStandalone } = await exportStopped(node, target);
+      if (isStandalone) return { position };
+      const tail =
+        undecided > 0
+          ? `, and has ${undecided} later entries that it does not know to be committed`
+          : "";
+      const warning = `this member may lack acknowledged writes: it is one of a cluster${tail}. Use the member that led last, or compare this position on each`;
+      return { position, warning };
+    });
+  });
+}
+
+async function download(client: Client, file: string, io: Io): Promise<Exported> {
+  await requireSqlite(client);
+  const warning = await client.json("/admin/sqlite/barrier", { method: "POST", body: {} }).then(
+    () => undefined,
+    (error: unknown) => {
+      if (!(error instanceof Failure) || error.exit !== EXIT.tryAgain) throw error;
+      return `this member may lack acknowledged writes: ${error.message}`;
+    },
+  );
+  let sizeBytes = 0;
+  const { manifest, chunks } = await decodeSnapshot(
+    await client.bytes("/admin/snapshot", (headers) => {
+      sizeBytes = Number(headers.get("nornic-snapshot-bytes"));
+    }),
+  );
+  async function* withProgress(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of chunks()) {
+      bytes += chunk.length;
+      io.progress(`received ${bytesText(bytes)} of ${bytesText(sizeBytes)}`);
+      yield chunk;
+    }
+  }
+  const { position } = manifest;
+  await restoreSqliteFile({ snapshot: { position, chunks: withProgress }, sizeBytes }, file);
+  return { position: position.index, warning };
+}
