@@ -361,7 +361,8 @@ export class Speculation {
       timeMs,
       checksum,
       isolated: isIsolated || undefined,
-      unchanged: isUnchanged || undefined,
+      // VACUUM runs only when its entry is applied.
+      unchanged: (isUnchanged && !isVacuum(command.body)) || undefined,
       transcript,
       result: transcript && result,
     };
