@@ -90,9 +90,12 @@ async function simulate(
   );
   await cluster.run(link.call("open", [1, OPTIONS]));
   const outcomes: string[] = [];
-  const write = async (statements: string[]) => {
+  const write = async (statements: string[], fatal: string, onFatal: () => void) => {
     try {
-      for (const sql of statements) await execute(sql);
+      for (const sql of statements) {
+        if (sql === fatal) onFatal();
+        await execute(sql);
+      }
       return "acknowledged";
     } catch (error) {
       await execute("ROLLBACK").catch(() => {});
@@ -104,10 +107,17 @@ async function simulate(
     const isLong = random.between(0, 9) === 0;
     const statements = FORMS[form](`${n}a`, `${n}b`);
     const downMs = isLong ? 70_000 : random.between(0, 3_000);
-    const restarted = delay(cluster.time, random.between(0, 10 * statements.length)).then(() =>
-      restart(downMs),
+    // Half of the processes die in the statement that commits.
+    const fatal = statements.at(
+      random.between(0, 1) ? -1 : random.between(0, statements.length - 1),
     );
-    const [outcome] = await cluster.run(Promise.all([write(statements), restarted]));
+    let restarted: Promise<void> | undefined;
+    const outcome = await cluster.run(
+      write(statements, fatal, () => {
+        restarted = delay(cluster.time, random.between(0, 12)).then(() => restart(downMs));
+      }),
+    );
+    await cluster.run(restarted);
     if (!isLong)
       expect(outcome, `seed ${seed}, write ${n}`).toMatch(
         form === 0 ? /acknowledged/ : /acknowledged|failed/,
