@@ -200,7 +200,7 @@ export class MachineState<State extends object> {
     const { index, reason = "" } = decodeAbort(marker) ?? {};
     if (index === undefined || marker.index - index > MACHINE_LIMITS.rememberedRequestsMax) return;
     if (!this.#requests.wasExecuted(index, crc32(Buffer.from(reason)))) return;
-    const message = `this node applied entry ${index}, which threw on the leader and was aborted; the members' code differs or is not deterministic`;
+    const message = `this node applied entry ${index}, which threw on the leader and was aborted`;
     throw new StateMachineError("STORAGE_DAMAGED", message);
   }
 

@@ -3,6 +3,7 @@ import type { MessagePort } from "node:worker_threads";
 import { isNoSpace, type JsonValue, once } from "../base/index.js";
 import { refuseEarlierReleases } from "../data-dir/identity.js";
 import { holdsState } from "../data-dir/rejoin.js";
+import type { Overruling } from "../replication/abort/overruling.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
 import type { Mode } from "../replication/driver/mode.js";
@@ -85,8 +86,9 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       skipping = await (await loadSkipping()).openSkipping(deps, log);
     const watchdog = openWatchdog(deps, skipping);
     const watched = watchdog ?? skipping?.stateMachine ?? deps.stateMachine;
-    const setAside = openSetAside(deps, watched, skipping);
-    const stateMachine = await withReplicas(deps, watched, log, setAside);
+    const overruling = skipping?.aborting?.overruling;
+    const setAside = openSetAside(deps, watched, overruling);
+    const stateMachine = await withReplicas(deps, watched, log, setAside, overruling);
     const level = await openLevel(deps, stateMachine);
     const links = new ClusterTransports(skipping?.member, skipping?.aborting?.member);
     const histories = openHistory(deps, log, level, skipping);
@@ -98,6 +100,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       suspects: skipping?.failed,
       setup,
       setAside,
+      aborting: skipping?.aborting,
       stateMachine,
       level,
       links,
@@ -106,7 +109,6 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       ...levelled,
       log,
       watchdog,
-      aborting: skipping?.aborting,
       ...deps.system,
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
@@ -212,7 +214,7 @@ async function openEvidence(
 function openSetAside(
   { setup, kind, limits, system, logger }: OpenHostDeps,
   stateMachine: StateMachine,
-  skipping: Skipping | undefined,
+  overruling: Overruling | undefined,
 ): SetAside {
   const { directory, dataDirectory, identity } = setup;
   // An application that opens its own state machine need not have a data directory.
@@ -227,7 +229,7 @@ function openSetAside(
       storage: kind.snapshotFormat,
     },
     stateMachine,
-    isOnlyBehind: () => skipping?.aborting?.isOverruled === true,
+    isOnlyBehind: () => overruling?.isBehind === true,
     storeFile: kind.storeFile && join(dataDir, kind.storeFile),
     bytesMax: setup.setAsideBytesMax,
     reserveBytes: limits.freeBytesMin,
@@ -280,7 +282,8 @@ async function withReplicas(
   stateMachine: StateMachine,
   log: LogStore,
   setAside: SetAside,
+  overruling: Overruling | undefined,
 ): Promise<StateMachine> {
   if (setup.raft === undefined && setup.ha === undefined) return stateMachine;
-  return ReplaceableState.open(stateMachine, log.base, logger, setAside);
+  return ReplaceableState.open(stateMachine, log.base, logger, setAside, overruling);
 }

@@ -230,6 +230,7 @@ export class BitRotCluster {
       }),
       sendSnapshot: (to, snapshot) => this.#sendSnapshot(to, snapshot),
       handOver: () => this.elect(id),
+      isSnapshotWaiting: () => false,
       verifyAtLeader: async (leader) => this.#member(leader).verification.verify(),
       keepAtLeader: async (leader, source) => this.#member(leader).verification.keep(source, true),
       fail: (error) => this.violations.push(`${id} failed: ${String(error)}`),

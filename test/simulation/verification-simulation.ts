@@ -148,6 +148,7 @@ export class VerificationSimulation {
         this.leader = this.random.pick(others).id;
         this.#leadsFromMs = this.time.monotonicMs() + 250;
       },
+      isSnapshotWaiting: () => false,
       verifyAtLeader: (leader) => this.node(leader).verification.verify(),
       keepAtLeader: (leader, source) => this.node(leader).verification.keep(source, true),
       fail: (error) => {

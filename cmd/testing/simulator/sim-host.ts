@@ -27,6 +27,7 @@ const FAILURES: Readonly<Record<string, SimulationFailureKind>> = {
   node_failed: "replication",
   log_lost: "replication",
   storage_lost: "replication",
+  state_overruled: "replication",
   snapshot_corrupt: "replication",
 };
 

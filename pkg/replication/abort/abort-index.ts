@@ -47,6 +47,10 @@ export class AbortIndex {
     return abort && this.#isInLog(abort.marker) ? abort : undefined;
   }
 
+  spans(index: number): boolean {
+    return [...this.#aborts.values()].some((one) => one.index < index && index < one.marker.index);
+  }
+
   /** Replaces the aborted commands. With `all`, the caller must know that the aborts are committed. */
   filter(entries: readonly Entry[], which: "settled" | "all"): readonly Entry[] {
     if (this.#aborts.size === 0) return entries;

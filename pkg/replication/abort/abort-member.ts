@@ -1,4 +1,10 @@
-import { isNoSpace, type JsonValue, type NodeId, type Position } from "../../base/index.js";
+import {
+  invariant,
+  isNoSpace,
+  type JsonValue,
+  type NodeId,
+  type Position,
+} from "../../base/index.js";
 import { delay, type RuntimeDeps } from "../../runtime/index.js";
 import type { CoreView } from "../driver/effects.js";
 import type { AbortHost, AdminResult } from "../driver/mode.js";
@@ -92,6 +98,11 @@ export class AbortMember {
     return index <= this.#host.view().commitIndex && this.#deps.log.termAt(index) === term;
   }
 
+  /** Whether this node waits at a command, or was overruled there. */
+  get isDeciding(): boolean {
+    return this.#inquiry !== undefined;
+  }
+
   get isSnapshotWaiting(): boolean {
     return this.#host.isSnapshotWaiting();
   }
@@ -115,6 +126,8 @@ export class AbortMember {
   ): Promise<AbortState> {
     const { clock, codeId } = this.#deps;
     const { index, term } = command;
+    invariant(!this.isDeciding, "a node decides one command at a time");
+    invariant(this.evidence.applied.index === index - 1, "the state ends before the command");
     const startMs = clock.monotonicMs();
     const inquiry: Inquiry = {
       attempt: { index, term, kind, codeId },
@@ -137,8 +150,8 @@ export class AbortMember {
       if (state === "retry" || state === "overruled") return state;
       if (state === "undecided" && now.waitedMs === Infinity) return state;
       if (state === "undecided") reportProgress?.();
-      if (now.leads ? state !== "proposing" : now.waitedMs >= QUIET_MS)
-        for (const member of this.#host.members()) void this.#ask(inquiry, member);
+      const needsReports = now.leads ? state !== "proposing" : now.waitedMs >= QUIET_MS;
+      if (needsReports) for (const member of this.#host.members()) void this.#ask(inquiry, member);
     }
   }
 
@@ -151,6 +164,7 @@ export class AbortMember {
 
   /** A refused proposal is not in the log at the next poll, which then repeats it. */
   #propose({ attempt, findings, since }: Inquiry, reason: string): void {
+    invariant(leads(this.#host.view()), "only a leader proposes an abort");
     if (this.#deps.clock.monotonicMs() - since.ms >= MEMBER_WAIT_MS)
       this.#ignored = { term: since.term, members: lagging(findings, this.#host.members()) };
     const payload = encodeAbort({ index: attempt.index, reason });

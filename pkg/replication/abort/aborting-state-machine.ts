@@ -1,5 +1,6 @@
 import {
   type Awaitable,
+  invariant,
   isPromiseLike,
   type LogIndex,
   type Position,
@@ -21,6 +22,7 @@ import { exceptionKindOf, isAbortable } from "./abort-entry.js";
 import type { LoggedAbort } from "./abort-index.js";
 import { AbortMember, type AbortMemberDeps } from "./abort-member.js";
 import { ABORT_RULES } from "./core.js";
+import { Overruling } from "./overruling.js";
 
 const REPLAY_BYTES_MAX = 256 * 1024;
 /** How long a stopping leader waits for the batches in flight. */
@@ -49,8 +51,7 @@ interface Batch {
  */
 export class AbortingStateMachine extends ForwardingStateMachine {
   readonly member: AbortMember;
-  /** True while the state awaits a snapshot only because it cannot pass a command. */
-  isOverruled = false;
+  readonly overruling: Overruling;
   readonly #deps: AbortingDeps;
   #newest: PromiseLike<Results> | undefined;
   /** The batches that wait for a decision, or for a batch that does. */
@@ -71,11 +72,21 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     this.#returned = applied;
     this.#loaded = applied.index;
     this.member = new AbortMember(deps, applied);
+    this.overruling = new Overruling({
+      clock: deps.clock,
+      codeId: deps.codeId,
+      newestTimeline: () => this.member.evidence.history.current().timelines.at(-1),
+    });
   }
 
   /** Returns applied entries of the log as the state machine received them. */
   filter(entries: readonly Entry[]): readonly Entry[] {
     return this.#deps.aborts.filter(this.#deps.skips.filter(entries), "all");
+  }
+
+  /** Whether the entry lies between a command and its abort. */
+  isInsideAbort(index: number): boolean {
+    return this.#deps.aborts.spans(index);
   }
 
   get undecided(): string | undefined {
@@ -106,7 +117,9 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     // A marker always ends its batch, so the entries before the last hold no abort.
     if (last.kind === "marker" || last.index < log.last.index) aborts.scan(last.index);
     const batch = { entries, reportProgress, previous: this.#newest };
-    const mustWait = this.#delayed > 0 || this.#isLeaving || aborts.pending(last.index).length > 0;
+    // The node learns that the state is lost only after the overruled batch has returned.
+    const isBlocked = this.#delayed > 0 || this.member.isDeciding || this.overruling.isActive;
+    const mustWait = isBlocked || this.#isLeaving || aborts.pending(last.index).length > 0;
     let results = mustWait ? this.#delay(batch) : this.#submit(batch);
     if (!isPromiseLike(results)) {
       if (!this.#hasDelayed) return results;
@@ -135,7 +148,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     this.#returned = await super.restore(chunks, expected);
     this.#newest = undefined;
     this.#loaded = this.#returned.index;
-    this.isOverruled = false;
+    this.overruling.onRestored();
     this.member.onRestored(this.#returned);
     return this.#returned;
   }
@@ -157,6 +170,8 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   }
 
   #execute({ entries, reportProgress }: Batch): Awaitable<Results> {
+    invariant(!this.member.isDeciding, "no batch is applied while a decision is open");
+    invariant(!this.overruling.isActive, "an overruled state applies nothing");
     this.#submitted = (entries.at(-1) as Entry).index;
     return this.inner.applyBatch(this.#deps.aborts.filter(entries, "settled"), reportProgress);
   }
@@ -175,7 +190,9 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   }
 
   #onApplied({ entries }: Batch, results: Results): Results {
-    this.#returned = entries.at(-1) as Entry;
+    const last = entries.at(-1) as Entry;
+    invariant(last.index > this.#returned.index, "batches return in log order");
+    this.#returned = last;
     this.member.evidence.applied = this.#returned;
     return results;
   }
@@ -208,7 +225,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
 
   /** Returns once the batch can be submitted again. */
   async #recover({ entries, reportProgress }: Batch, error: unknown): Promise<void> {
-    if (!isAbortable(error)) throw error;
+    if (!isAbortable(error)) this.#rethrow(error);
     const { message, details, cause } = error;
     const command = entries.find(({ index }) => index === details.index);
     // The batch was only pipelined behind the one that threw.
@@ -241,6 +258,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
       if (member.isSnapshotWaiting) throw this.#overruled(applied + 1);
     const due = aborts.pending(upTo);
     for (const abort of due) {
+      invariant(member.isCommitted(abort.marker), "only a committed abort takes effect");
       aborts.settle(abort);
       if (isAbortable(error) && error.details.index === abort.index)
         this.#logException("A command failed and changed nothing", error);
@@ -251,7 +269,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     if (executed === undefined) return;
     const text = "[replication] Undoing a command that threw on the leader, but not on this node";
     this.#deps.logger.log("warn", "command_undone", text, { index: executed.index });
-    await this.#rebuild(reportProgress, executed.index);
+    await this.#rebuild(reportProgress, executed.index).catch((cause) => this.#rethrow(cause));
   }
 
   #logException(summary: string, { message, details: { index, stack } }: ReplicationError): void {
@@ -298,8 +316,15 @@ export class AbortingStateMachine extends ForwardingStateMachine {
 
   /** A snapshot is installed only between batches, so the waiting batch gives up the state. */
   #overruled(index: number): StateMachineError {
-    this.isOverruled = true;
-    const message = `this node cannot repeat the leader's outcome of entry ${index}; if no member can send a snapshot, restart one with the release of that leader`;
-    return new StateMachineError("STORAGE_DAMAGED", message);
+    const cause = `this node cannot repeat the leader's outcome of entry ${index}`;
+    this.overruling.begin(cause, { isBehind: true });
+    return new StateMachineError("STORAGE_DAMAGED", cause);
+  }
+
+  /** The state machine gives up its state if its own snapshot holds an aborted command. */
+  #rethrow(error: unknown): never {
+    if (error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")
+      this.overruling.begin(error.message, { isBehind: false });
+    throw error;
   }
 }

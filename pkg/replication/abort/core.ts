@@ -142,21 +142,45 @@ export interface Situation {
 
 export type AbortState = "waiting" | "proposing" | "yielding" | "undecided" | "retry" | "overruled";
 
+/**
+ * The first row that applies gives the state. "May abort" means that every timeline is cleared, and
+ * that no process has passed the command.
+ *
+ * | node     | case                                        | state       | reason                                     |
+ * |----------|---------------------------------------------|-------------|--------------------------------------------|
+ * | any      | the log has an abort                        | `retry`     | the leader has decided                     |
+ * | any      | a snapshot has arrived                      | `overruled` | it is installed only between batches       |
+ * | leader   | it wrote the command and all later entries  | `proposing` | no other process can have acknowledged it  |
+ * | any      | it threw in a trial, and may not abort      | `retry`     | only the real state yields evidence        |
+ * | follower | a leader has passed it, and logged no abort | `overruled` | the leader's outcome stands                |
+ * | leader   | a voter has passed it                       | `yielding`  | that voter can continue                    |
+ * | follower | the leader may abort, or has not thrown     | `waiting`   | the leader will decide                     |
+ * | any      | it may not abort                            | `undecided` | the command may have been acknowledged     |
+ * | leader   | it may abort                                | `proposing` | no process has acknowledged the command    |
+ *
+ * In the last two rows the node is first `waiting`, because a late report can change the case.
+ */
 export function stateOf({ kind }: Attempt, findings: Findings, now: Situation): AbortState {
   const { members, wasPassed, decidedBy } = findings;
-  if (now.hasAbort) return "retry";
-  if (now.isSnapshotWaiting) return "overruled";
-  if (now.leads && now.isOwn) return "proposing";
   const isOverruled = decidedBy !== undefined && now.isCommitted(decidedBy);
   const mayAbort = now.isCleared && !wasPassed;
   const isOverdue = now.waitedMs >= MEMBER_WAIT_MS;
-  // A trial proves nothing about another process, so the retry runs on the real state.
-  if (kind === "predicted" && !mayAbort && (now.leads || isOverruled || isOverdue)) return "retry";
-  if (isOverruled && !now.leads) return "overruled";
-  if (now.leads && [...members.values()].includes("passed")) return "yielding";
-  if (!now.leads && (mayAbort || members.get(now.leaderId ?? "") !== "threw")) return "waiting";
+  // A follower gives the leader's abort time to arrive, which saves it a rebuild.
+  const needsRealState =
+    kind === "predicted" && !mayAbort && (now.leads || isOverruled || isOverdue);
+  const hasVoterPassed = [...members.values()].includes("passed");
+  const hasLeaderThrown = members.get(now.leaderId ?? "") === "threw";
+  const haveAllReported = lagging(findings, now.awaited).length === 0;
+
+  if (now.hasAbort) return "retry";
+  if (now.isSnapshotWaiting) return "overruled";
+  if (now.leads && now.isOwn) return "proposing";
+  if (needsRealState) return "retry";
+  if (!now.leads && isOverruled) return "overruled";
+  if (now.leads && hasVoterPassed) return "yielding";
+  if (!now.leads && (mayAbort || !hasLeaderThrown)) return "waiting";
   if (!mayAbort) return now.waitedMs < PROOF_WAIT_MS ? "waiting" : "undecided";
-  return isOverdue || lagging(findings, now.awaited).length === 0 ? "proposing" : "waiting";
+  return isOverdue || haveAllReported ? "proposing" : "waiting";
 }
 
 /** The members that have not yet reported on the command. */

@@ -82,7 +82,7 @@ export interface NodeDeps<State, I extends Kind, E extends Kind> extends DiskMon
   /** Detects a stalled state machine. If undefined, applies have no timeout. */
   readonly watchdog?: Pick<ApplyWatchdog, "stall"> | undefined;
   readonly aborting?:
-    | Pick<AbortingStateMachine, "undecided" | "writeRefusal" | "leave">
+    | Pick<AbortingStateMachine, "undecided" | "writeRefusal" | "leave" | "overruling">
     | undefined;
   readonly suspects?: FailedRange | undefined;
   readonly setAside?: Pick<SetAside, "health"> | undefined;
@@ -732,21 +732,23 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   /** The first problem that keeps a running node from serving, whether or not it has a leader. */
   #outage(): HealthProblem | undefined {
-    const { watchdog, stateMachine, mode } = this.#deps;
+    const { watchdog, stateMachine, mode, aborting } = this.#deps;
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
     const causes = [
       ["backup_not_owned", this.#archive?.writeRefusal()],
       ["sync_overdue", this.#syncs.overdue],
-      ["command_undecided", this.#deps.aborting?.undecided],
+      ["command_undecided", aborting?.undecided],
       ["apply_stalled", this.#gate?.stall ?? watchdog?.stall],
       ["state_lost", stateMachine.lost],
       ["repair_blocked", mode.defect()],
     ] as const;
     const isolation = this.#history?.isolation();
     if (isolation !== undefined) return isolation;
-    for (const [code, cause] of causes) if (cause !== undefined) return problem(code, cause);
-    return undefined;
+    const [code, cause] = causes.find(([, one]) => one !== undefined) ?? [];
+    if (code === undefined || cause === undefined) return undefined;
+    const overruled = code === "state_lost" ? aborting?.overruling.diagnosis : undefined;
+    return problem(code, overruled?.cause ?? cause, { remedy: overruled?.remedy });
   }
 
   /** An election emits only `leader` events. A `state` event follows if no leader emerges. */
@@ -813,10 +815,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       ...(this.#archive && { backup: this.#archive.health() }),
       ...(divergence && { divergence }),
     };
+    const isOverruled = this.#deps.aborting?.overruling.isActive === true;
     const found = [
       ...problemIf("node_failed", failure?.message),
       ...[this.#outage(), this.#history?.conflict()].filter((one) => one !== undefined),
-      ...problemIf("data_corrupt", this.#scrubber.corruption),
+      ...problemIf("data_corrupt", !isOverruled && this.#scrubber.corruption),
       ...problems,
       ...reportProblems(report),
     ];

@@ -1,5 +1,6 @@
 import type { Awaitable, Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
+import type { Overruling } from "../abort/overruling.js";
 import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
@@ -34,11 +35,18 @@ export class ReplaceableState extends ForwardingStateMachine {
   override readonly content: ComparableContent | undefined;
   readonly #logger: Logger;
   readonly #setAside: SetAside;
+  readonly #overruling: Overruling | undefined;
   #lost: Lost | undefined;
   #format: FormatInfo | undefined;
 
-  private constructor(inner: StateMachine, logger: Logger, setAside: SetAside) {
+  private constructor(
+    inner: StateMachine,
+    logger: Logger,
+    setAside: SetAside,
+    overruling: Overruling | undefined,
+  ) {
     super(inner);
+    this.#overruling = overruling;
     this.#setAside = setAside;
     this.#logger = logger;
     this.content = inner.content && this.#guarded(inner.content);
@@ -53,8 +61,9 @@ export class ReplaceableState extends ForwardingStateMachine {
     base: Position,
     logger: Logger,
     setAside: SetAside,
+    overruling?: Overruling,
   ): Promise<ReplaceableState> {
-    const state = new ReplaceableState(inner, logger, setAside);
+    const state = new ReplaceableState(inner, logger, setAside, overruling);
     await state.format();
     const { index } = await inner.getWALPosition();
     if (index < base.index) {
@@ -96,6 +105,11 @@ export class ReplaceableState extends ForwardingStateMachine {
 
   #markLost(reason: string, position: Position, durable: Position): void {
     this.#lost = { reason, position, durable };
+    if (this.#overruling?.isActive) {
+      const text = `[replication] A snapshot of the leader must replace the state: ${reason}`;
+      this.#logger.log("warn", "state_overruled", text, { index: position.index });
+      return;
+    }
     const text =
       "[storage] This node cannot apply the log to its data. It still votes and keeps its log, and waits for a snapshot from another node";
     this.#logger.log("error", "storage_lost", text, { reason, index: position.index });
@@ -106,9 +120,9 @@ export class ReplaceableState extends ForwardingStateMachine {
     if (this.#lost !== undefined && last !== undefined) {
       this.#lost.position = { index: last.index, term: last.term };
     }
-    return entries
-      .filter(({ kind }) => kind === "command" || kind === "level")
-      .map(({ index }) => ({ index, replayed: false, ok: false, ...SKIPPED }));
+    const commands = entries.filter(({ kind }) => kind === "command" || kind === "level");
+    if (commands.length > 0) this.#overruling?.onCommandSkipped();
+    return commands.map(({ index }) => ({ index, replayed: false, ok: false, ...SKIPPED }));
   }
 
   override getWALPosition() {

@@ -1,6 +1,7 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
+import type { Overruling } from "../abort/overruling.js";
 import {
   type ComparableContent,
   type ContentCheck,
@@ -62,10 +63,17 @@ export interface ReplicaHost {
   fail(error: unknown): void;
 }
 
+/** What verification must know about aborted commands. */
+export interface AbortView {
+  readonly overruling: Overruling;
+  isInsideAbort(index: LogIndex): boolean;
+}
+
 export interface ReplicaDeps extends RuntimeDeps {
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly evidence?: EvidenceDeps | undefined;
+  readonly aborting?: AbortView | undefined;
   readonly host: ReplicaHost;
   onRepaired(how: "repair" | "sync"): void;
 }
@@ -93,6 +101,8 @@ export class Replica {
   #pinned: PinnedContent | undefined;
   /** The last marker at which a migration was pending. It may run before the leader asks. */
   #unmigratedMarker: LogIndex | undefined;
+  /** The last marker at which this node was overruled. A snapshot may arrive before the query. */
+  #overruledMarker: LogIndex | undefined;
   #waiting: Waiting[] = [];
   readonly #divergence: DivergenceDiagnosis;
   #idle: Cancel | undefined;
@@ -171,15 +181,24 @@ export class Replica {
     return this.#deps.stateMachine.lost !== undefined || lookUps > 0 || other.length > 0;
   }
 
+  /** SM-26: true while this node cannot repeat the leader's outcome of a command. */
+  get isOverruled(): boolean {
+    return this.#deps.aborting?.overruling.isActive === true;
+  }
+
   quarantine(): void {
     this.#quarantined = true;
   }
 
   /** VF-1: handles a marker entry. Apply is paused until the promise resolves. */
   atMarker(entry: Entry, replayedUpTo: number): Promise<void> {
-    if (!this.#started || this.#closed) return Promise.resolve();
+    const marker = decodeMarker(entry.payload);
+    // An abort is a marker too, and must not cost a replay the checksums of the whole state.
+    if (!this.#started || this.#closed || marker === undefined) return Promise.resolve();
     const isReplayed = entry.index <= replayedUpTo;
-    this.#barrier = isReplayed ? this.#replay(entry.index, replayedUpTo) : this.#atMarker(entry);
+    this.#barrier = isReplayed
+      ? this.#replay(entry.index, replayedUpTo)
+      : this.#atMarker(entry, marker);
     return this.#barrier;
   }
 
@@ -194,10 +213,10 @@ export class Replica {
     if (isQueried || replayedUpTo - index <= VERIFY_LIMITS.gapEntriesMax) await this.#pin(index);
   }
 
-  async #atMarker(entry: Entry): Promise<void> {
-    const marker = decodeMarker(entry.payload);
-    if (marker === undefined) return;
-    const isTarget = marker.action !== "compare" && marker.node === this.#deps.host.self;
+  async #atMarker(entry: Entry, marker: Marker): Promise<void> {
+    const isObsolete = marker.action === "sync" && marker.overruled && !this.isOverruled;
+    const isTarget =
+      marker.action !== "compare" && marker.node === this.#deps.host.self && !isObsolete;
     if (isTarget) this.#progress = { index: entry.index, state: "running" };
     if (marker.id.endsWith(FULL_SUFFIX)) await this.#deps.stateMachine.invalidateDigest?.();
     await this.#pin(entry.index);
@@ -234,6 +253,7 @@ export class Replica {
     let content = false;
     const digest = await this.#digest();
     this.resultsShard = digest?.resultsShard;
+    if (this.isOverruled) this.#overruledMarker = index;
     if (awaitsVersion(this.#deps.evidence?.level.current)) this.#unmigratedMarker = index;
     try {
       content = (await stateMachine.content?.fix())?.index === index;
@@ -275,10 +295,12 @@ export class Replica {
       await this.#waitForMarker(index);
       this.#resetIdleTimer();
       this.#activeQueries += 1;
+      const wasOverruled = this.isOverruled || this.#overruledMarker === index;
       const result = (await this.#evaluate(index, query)) as VerifyAnswers[Kind];
       const applied = host.applied();
       const failure = this.#failure?.index === index && { failure: this.#failure.reason };
-      return { status: "ready", applied, quarantined: this.isUnfit, result, ...failure };
+      const flags = { ...failure, ...(wasOverruled && { overruled: true as const }) };
+      return { status: "ready", applied, quarantined: this.isUnfit, result, ...flags };
     } catch (error) {
       return { status: "unknown", reason: messageOf(error) };
     } finally {
@@ -307,7 +329,8 @@ export class Replica {
     // VF-20: a leader of any release orders no repair for a replica that it cannot compare.
     const { blocked } = this.#deps.setAside;
     if (blocked !== undefined) throw new Error(blocked);
-    if (this.#needsSnapshot) return placeholderContent(this.#deps.host.self, query);
+    if (this.#needsSnapshot || this.#overruledMarker === index)
+      return placeholderContent(this.#deps.host.self, query);
     const { content } = this.#deps.stateMachine;
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
       return { shards: pinned.shards, sample: null };
@@ -380,7 +403,8 @@ export class Replica {
     index: LogIndex,
   ): Promise<boolean> {
     const { host, logger, clock } = this.#deps;
-    this.#quarantined = true;
+    // An overruled state refuses reads anyway, and any snapshot ends that.
+    if (!this.isOverruled) this.#quarantined = true;
     // A leader must not pause apply, so it transfers leadership before it is repaired.
     if (host.leads()) return false;
     const startMs = clock.monotonicMs();

@@ -41,6 +41,7 @@ export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"
   mark(request: MarkerRequest, isFull?: boolean): Promise<LogIndex>;
   readonly review: OutcomeReview;
   nameOf(id: NodeId): string;
+  isInsideAbort(index: LogIndex): boolean;
   /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
@@ -53,6 +54,14 @@ type Findings = Omit<NodeReport, "id" | "status" | "reason">;
 const POSTPONED = {
   status: "unknown",
   reason: "its state differs, and is compared again when the new version is in force",
+} as const;
+const OVERRULED = {
+  status: "unknown",
+  reason: "it cannot repeat the leader's outcome of a command, and waits for a snapshot",
+} as const;
+const ABORTING = {
+  status: "unknown",
+  reason: "a command was being aborted at the marker",
 } as const;
 const NO_FINDINGS: Findings = { shards: [], action: "none", mismatches: [], more: false };
 
@@ -121,6 +130,11 @@ export class Rounds {
 
   async #full(members: Members, index: LogIndex): Promise<RoundReport> {
     const digests = await this.#queryDigests(members, index, null);
+    // VF-24: a replica with another release holds the command until it reaches the abort.
+    if (this.#host.isInsideAbort(index) && differ(digests)) {
+      const replies = digests.map(([id]): Reply<"sums"> => [id, ABORTING]);
+      return this.#buildReport(members, index, "full", replies, undefined, new Map());
+    }
     const stored = await this.#querySums(digests, index);
     const nodes: ReplicaChecksums[] = [];
     // A replica that has lost its data does not count as a voter, so it cannot block a majority.
@@ -210,7 +224,7 @@ export class Rounds {
       const hint = "transfer leadership first: nornicctl step-down";
       throw conflict(`${node} is the leader and cannot be reseeded`, hint);
     }
-    if (found.status === "unknown") {
+    if (found.status === "unknown" && found.reason !== OVERRULED.reason) {
       const hint = `start ${node}, then run the command again`;
       throw conflict(`${node} does not answer: ${found.reason}`, hint);
     }
@@ -401,7 +415,7 @@ export class Rounds {
     const query = { kind: "digest" as const, sample };
     const ask = async (id: NodeId): Promise<Reply<"digest">> => [
       id,
-      await this.#host.ask(id, index, query, 2 * VERIFY_LIMITS.reachMsMax),
+      unlessOverruled(await this.#host.ask(id, index, query, 2 * VERIFY_LIMITS.reachMsMax)),
     ];
     return Promise.all([...voters, ...learners].map(ask));
   }
@@ -414,7 +428,8 @@ export class Rounds {
     return Promise.all(
       digests.map(async ([id, reply]): Promise<Reply<"sums">> => {
         if (reply.status === "unknown") return [id, reply];
-        return [id, await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax)];
+        const sums = await this.#host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax);
+        return [id, unlessOverruled(sums)];
       }),
     );
   }
@@ -451,6 +466,13 @@ export class Rounds {
     const result = differs ? "different" : isEqual ? "equal" : "unknown";
     return { result, depth, index, undecided, nodes, dump: null };
   }
+}
+
+/** VF-24: an overruled replica has no state at the marker, so it neither equals nor differs. */
+function unlessOverruled<Kind extends keyof VerifyAnswers>(
+  reply: VerifyReply<Kind>,
+): VerifyReply<Kind> {
+  return reply.status === "ready" && reply.overruled ? OVERRULED : reply;
 }
 
 function toChecksums(

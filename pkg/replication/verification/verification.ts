@@ -28,8 +28,13 @@ export interface VerificationHost extends Omit<ReplicaHost, "ask"> {
   append(write: Write): void;
   connection(id: NodeId): PeerConnection | undefined;
   handOver(): void;
-  /** Asks the leader to run a full verification. */
-  verifyAtLeader(leader: NodeId): Promise<JsonValue>;
+  /**
+   * Asks the leader to run a full verification.
+   * @param isOverruled - asks for its snapshot instead. Releases up to 0.7.0 verify regardless.
+   */
+  verifyAtLeader(leader: NodeId, isOverruled?: boolean): Promise<JsonValue>;
+  /** Whether a received snapshot is about to replace this node's state. */
+  isSnapshotWaiting(): boolean;
   /** Asks the successor of a leader that differed from `source` to complete `keep`. */
   keepAtLeader(leader: NodeId, source: NodeId): Promise<JsonValue>;
   /** The name by which operators know a member. Defaults to its id. */
@@ -59,6 +64,15 @@ export interface RoundSummary extends Pick<RoundReport, "result" | "depth" | "in
   readonly nodes: readonly Pick<RoundReport["nodes"][number], "id" | "status" | "reason">[];
 }
 
+/** A lost state's requests to one leader. */
+interface SnapshotRequest {
+  readonly leader: NodeId;
+  nextMs: number;
+  backoffMs: number;
+  /** The marker of the last response. A snapshot may arrive until this node has passed it. */
+  marker: number;
+}
+
 /**
  * Replica verification on one node: answers queries as a replica, and runs the rounds while it is
  * leader.
@@ -73,8 +87,8 @@ export class Verification {
   #round: number;
   #nextMs: number | undefined;
   #isUrgent = false;
-  #nextRequestMs = Number.NEGATIVE_INFINITY;
-  #requestBackoffMs: number = VERIFY_LIMITS.recheckMs;
+  #nextHandOverMs: number = Number.NEGATIVE_INFINITY;
+  #request: SnapshotRequest | undefined;
   readonly #unresponsive = new Map<NodeId, string>();
   #running: Deferred<void> | undefined;
   #lastRound: RoundSummary | undefined;
@@ -101,6 +115,7 @@ export class Verification {
       ...host,
       ask,
       nameOf: (id) => this.#nameOf(id),
+      isInsideAbort: (index) => deps.aborting?.isInsideAbort(index) === true,
       review: new OutcomeReview({
         ask,
         recordsOutcomes: deps.evidence !== undefined,
@@ -141,11 +156,11 @@ export class Verification {
    */
   quarantine(): ReplicationError | undefined {
     if (!this.#replica.quarantined) return undefined;
-    return new ReplicationError(
-      "LAGGING",
-      "this node's data differs from the majority's and is being repaired",
-      { retryAfterMs: VERIFY_LIMITS.recheckMs, hint: "read from another node" },
-    );
+    const message = this.#replica.isOverruled
+      ? "this node cannot catch up from the log, and needs the leader's snapshot"
+      : "this node's data differs from the majority's and is being repaired";
+    const details = { retryAfterMs: VERIFY_LIMITS.recheckMs, hint: "read from another node" };
+    return new ReplicationError("LAGGING", message, details);
   }
 
   /**
@@ -191,6 +206,13 @@ export class Verification {
       return;
     }
     this.#nextMs ??= nowMs + this.#deps.intervalMs;
+    if (this.#replica.isOverruled) {
+      // The member with the state may not have joined yet, and the successor need not verify.
+      if (nowMs < this.#nextHandOverMs) return;
+      this.#nextHandOverMs = nowMs + VERIFY_LIMITS.recheckMs;
+      this.#host.handOver();
+      return;
+    }
     if (this.#running !== undefined) return;
     if (this.#replica.isUnfit) {
       // This node became leader although its data is corrupt or divergent, so it steps down.
@@ -233,6 +255,21 @@ export class Verification {
         this.#rounds.sample(this.#round, this.#deps.sampleRatio),
       );
       return { index: await this.#rounds.reseed(node, report) };
+    });
+  }
+
+  /**
+   * VF-24: sends this leader's snapshot to an overruled member. Returns at the marker, so that a
+   * transfer delays neither another member's snapshot nor a comparison.
+   */
+  async sendStateTo(node: NodeId): Promise<JsonValue> {
+    return this.#runCommand(async () => {
+      const refusal = this.quarantine();
+      if (refusal !== undefined) throw refusal;
+      const source = this.#host.self;
+      return {
+        index: await this.#markers.propose({ action: "sync", node, source, overruled: true }),
+      };
     });
   }
 
@@ -283,22 +320,30 @@ export class Verification {
 
   /**
    * VF-14: if this replica has lost its data, requests a verification from the leader at once, so
-   * that the repair by snapshot need not wait for the next periodic round.
+   * that the repair by snapshot need not wait for the next periodic round. VF-24: an overruled
+   * replica requests the leader's snapshot instead.
    */
   #requestSnapshot(nowMs: number): void {
-    const { stateMachine, clock, intervalMs } = this.#deps;
-    if (stateMachine.lost === undefined) {
-      this.#requestBackoffMs = VERIFY_LIMITS.recheckMs;
+    const { stateMachine, clock, intervalMs, aborting } = this.#deps;
+    const leader = this.#host.leader();
+    if (stateMachine.lost === undefined || leader === null || leader === this.#host.self) {
+      this.#request = undefined;
       return;
     }
-    const leader = this.#host.leader();
-    if (leader === null || leader === this.#host.self || nowMs < this.#nextRequestMs) return;
-    this.#nextRequestMs = Number.POSITIVE_INFINITY;
-    const backOff = () => {
-      this.#nextRequestMs = clock.monotonicMs() + this.#requestBackoffMs;
-      this.#requestBackoffMs = Math.min(2 * this.#requestBackoffMs, intervalMs);
+    if (this.#request?.leader !== leader)
+      this.#request = { leader, nextMs: nowMs, backoffMs: VERIFY_LIMITS.recheckMs, marker: 0 };
+    const request = this.#request;
+    const isUnderWay = this.#host.applied() < request.marker || this.#host.isSnapshotWaiting();
+    if (nowMs < request.nextMs || isUnderWay || aborting?.overruling.isCopyUseless) return;
+    request.nextMs = Number.POSITIVE_INFINITY;
+    const backOff = (): void => {
+      request.nextMs = clock.monotonicMs() + request.backoffMs;
+      request.backoffMs = Math.min(2 * request.backoffMs, intervalMs);
     };
-    this.#host.verifyAtLeader(leader).then(backOff, backOff);
+    this.#host.verifyAtLeader(leader, this.#replica.isOverruled).then((response) => {
+      request.marker = (response as { readonly index?: number }).index ?? 0;
+      backOff();
+    }, backOff);
   }
 
   /** Runs an operator's command after the current round. */

@@ -44,6 +44,7 @@ export function decodeMarker(payload: Uint8Array): Marker | undefined {
         node,
         source: fields.nodeId("source"),
         ...(fields.value("chosen") === true && { chosen: true }),
+        ...(fields.value("overruled") === true && { overruled: true }),
       };
     return { id, action, node, keys: toKeys(fields, "keys", VERIFY_LIMITS.repairKeysMax) };
   } catch {
@@ -159,6 +160,7 @@ export function replyFromPeer<Kind extends keyof VerifyAnswers>(
     quarantined: fields.flag("quarantined"),
     result: toResult(fields, query) as VerifyAnswers[Kind],
     ...(typeof failure === "string" && { failure }),
+    ...(fields.value("overruled") === true && { overruled: true }),
   };
 }
 

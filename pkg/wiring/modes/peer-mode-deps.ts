@@ -5,6 +5,7 @@ import type { SetAside } from "../../replication/set-aside/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
 import type { EvidenceDeps } from "../../replication/verification/evidence.js";
+import type { AbortView } from "../../replication/verification/replica.js";
 import type { Logger, Metrics } from "../../runtime/index.js";
 import type { ClusterTransport, TransportOptions } from "../../transport/index.js";
 import type { CommandRules } from "../kinds/command-rules.js";
@@ -19,6 +20,7 @@ export interface OpenModeDeps {
   readonly kind: KindTraits;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly aborting?: AbortView | undefined;
   readonly evidence?: EvidenceDeps | undefined;
   readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly level: FormatLevelCache;
@@ -32,7 +34,8 @@ export interface OpenModeDeps {
 
 /** The dependencies that every mode with peers takes. */
 export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
-  const { setup, system, stateMachine, setAside, evidence, level, logger, metrics } = deps;
+  const { setup, system, stateMachine, setAside, aborting, evidence, level, logger, metrics } =
+    deps;
   const { nodeId, clusterId, diskId } = setup.identity;
   const { directory, dataDirectory, sharedSettings } = setup;
   const reserveBytes = deps.limits.freeBytesMin;
@@ -46,7 +49,8 @@ export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
     stalenessMsMax: deps.limits.stalenessMsMax,
     sharedSettings,
   };
-  return { ...system, ...ofNode, log, stateMachine, setAside, evidence, level, logger, metrics };
+  const ofState = { stateMachine, setAside, aborting, evidence, level };
+  return { ...system, ...ofNode, ...ofState, log, logger, metrics };
 }
 
 /** Opens a transport that announces this node's identity, format level and kind of state. */

@@ -150,7 +150,7 @@ it("SM-28 reports a nested field that a migration forgets, and none that a comma
 
 it.each([
   ["applied the command", fixed, "command_undone"],
-  ["waits for an abort that is compacted", store, "storage_lost"],
+  ["waits for an abort that is compacted", store, "state_overruled"],
 ])("SM-26 a follower that %s while it was cut off recovers", async (_, release, event) => {
   let onPoison = () => {};
   const apply: Release["apply"] = (state, command, context) => {

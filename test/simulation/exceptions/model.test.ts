@@ -1,5 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { ABORT_RULES } from "../../../pkg/replication/abort/core.js";
+import { Verification } from "../../../pkg/replication/verification/index.js";
+import { Replica } from "../../../pkg/replication/verification/replica.js";
 import { RequestCache } from "../../../pkg/state-machine/request-cache.js";
 import { repeated, scaled } from "../../support/lane-sampling.js";
 import { ExceptionRun } from "./run.js";
@@ -39,6 +41,18 @@ const PLANTED_BUGS = [
     fault: "acknowledger",
     plant: () => [vi.spyOn(ABORT_RULES, "threwToo").mockReturnValue(true)],
     finding: /the acknowledged command .* is lost/,
+  },
+  {
+    bug: "a leader that sends no snapshot",
+    fault: "deployment",
+    plant: () => [vi.spyOn(Verification.prototype, "sendStateTo").mockResolvedValue({})],
+    finding: /waits for a snapshot of/,
+  },
+  {
+    bug: "an overruled member that is compared",
+    fault: "deployment",
+    plant: () => [vi.spyOn(Replica.prototype, "isOverruled", "get").mockReturnValue(false)],
+    finding: /a false alarm/,
   },
 ] as const;
 

@@ -19,7 +19,20 @@ const FAST_ELECTIONS = {
   NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "500ms",
   NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: "250ms",
 };
+const FREQUENT_COMPARISONS = { NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s" };
 const WAIT_MS_MAX = 30_000;
+/** Allows for one request that the leader refuses, and its repetition. */
+const SNAPSHOT_WAIT_MS_MAX = 3_000;
+/** The events and problems that say that a state has diverged, or is corrupt. */
+const ALARMS = [
+  "replica_differs",
+  "apply_not_deterministic",
+  "repair_withheld",
+  "snapshot_incomplete",
+  "storage_lost",
+  "replicas_diverged",
+  "data_corrupt",
+];
 /**
  * `deployment`: each node in turn gets a release that adds, keeps or corrects the bug.
  * `acknowledger`: the leader crashes as it acknowledges a command that throws on the others.
@@ -56,6 +69,11 @@ const releaseOf = (behaviour: Behaviour): Release => ({
   },
 });
 
+const lostOf = ({ problems }: Health) => problems?.find(({ code }) => code === "state_lost");
+/** Whether the node has given up copying, and asks for the deployment to continue. */
+const needsDeployment = (health: Health) =>
+  /continue the deployment/.test(lostOf(health)?.message ?? "");
+
 const entriesOf = ({ values }: Store) => [...values];
 
 export class ExceptionRun {
@@ -76,6 +94,10 @@ export class ExceptionRun {
   /** Whether a crash has removed a leader's outcome, or the only code that repeats it. */
   #mayWait = false;
   #calls = 0;
+  /** Whether the operator continues a deployment past a node that asks for that. */
+  #isDeploying = false;
+  /** By node, since when it has lacked a state that its leader has. */
+  readonly #waits = new Map<string, { readonly term: number; readonly sinceMs: number }>();
 
   private constructor(cluster: ReleaseCluster, random: SeededRandom) {
     this.#cluster = cluster;
@@ -96,6 +118,7 @@ export class ExceptionRun {
       ...(mode === "raft" && FAST_ELECTIONS),
       ...ofPair,
       ...(hasBackup && BACKUP),
+      ...(seed % 3 === 0 && FREQUENT_COMPARISONS),
     };
     const cluster = new ReleaseCluster(mode, settings, seed);
     const run = new ExceptionRun(cluster, random);
@@ -135,6 +158,27 @@ export class ExceptionRun {
     const hasStopped = cluster.events("error").includes("node_failed");
     assert(!hasStopped || (names.length === 1 && this.#mayWait), "a node has stopped");
     assert(!cluster.events("error").includes("trial_contradicted"), "a trial was contradicted");
+    this.#expectNoAlarm(cluster.lines.map(({ event }) => event));
+  }
+
+  #expectNoAlarm(codes: readonly string[]): void {
+    const alarm = codes.find((code) => ALARMS.includes(code));
+    assert(alarm === undefined, `a false alarm: ${alarm}`);
+  }
+
+  /** @param serving - the reports of all running nodes */
+  #expectSnapshots(serving: readonly Health[]): void {
+    const nowMs = this.#cluster.time.monotonicMs();
+    const leader = serving.find((health) => health.isLeader && health.healthy);
+    for (const name of this.#cluster.names) {
+      const health = serving.find(({ nodeId }) => nodeId === name);
+      const isWaiting = leader && health && lostOf(health) && !needsDeployment(health);
+      if (!isWaiting || this.#waits.get(name)?.term !== leader.term) this.#waits.delete(name);
+      if (!isWaiting) continue;
+      if (!this.#waits.has(name)) this.#waits.set(name, { term: leader.term, sinceMs: nowMs });
+      const waitedMs = nowMs - this.#waits.get(name).sinceMs;
+      assert(waitedMs < SNAPSHOT_WAIT_MS_MAX, `${name} waits for a snapshot of ${leader.nodeId}`);
+    }
   }
 
   #setRelease(name: string, behaviour: Behaviour): void {
@@ -165,6 +209,7 @@ export class ExceptionRun {
     const { names } = cluster;
     const first = this.#random.between(0, names.length - 1);
     const stops = this.#random.pick<Stop[]>([["close"], ["close", "kill", "power"]]);
+    this.#isDeploying = this.#random.chance(2, 3);
     for (const name of [...names.slice(first), ...names.slice(0, first)]) {
       const how = this.#random.pick(stops);
       await this.#burst();
@@ -172,9 +217,26 @@ export class ExceptionRun {
       await cluster.stop(name, how);
       // No outcome is lost in a clean stop, so the survivors need neither this node nor its code.
       if (how === "close" && this.#other === "throws too") await this.#expectService();
+      else if (names.length > 2 && this.#random.chance(1, 2)) await this.#expectReads();
       this.#setRelease(name, behaviour);
       await this.#recover();
     }
+    this.#isDeploying = false;
+  }
+
+  /** While one member is down, the others serve reads after a bad command, if the leader can. */
+  async #expectReads(): Promise<void> {
+    const cluster = this.#cluster;
+    const hasLeader = async () =>
+      (await this.#serving()).some((one) => one.isLeader && one.healthy);
+    if (!(await this.#poll(3_000, hasLeader))) return;
+    this.#call("bad");
+    await this.#until("the calls", () => this.#hasEnded());
+    await this.#until("the snapshots", async () =>
+      (await this.#serving()).every((health) => health.healthy || needsDeployment(health)),
+    );
+    for (const { nodeId, healthy } of await this.#serving())
+      if (healthy) this.#check(await this.#read(cluster, nodeId, "LEADER"));
   }
 
   async #loseAcknowledger(): Promise<void> {
@@ -355,7 +417,11 @@ export class ExceptionRun {
   async #serving(names = this.#cluster.names): Promise<Health[]> {
     const cluster = this.#cluster;
     const all = await cluster.run(Promise.all(names.map((name) => cluster.node(name)?.health())));
-    return all.filter((health) => health !== undefined && health.state !== "failed");
+    const serving = all.filter((health) => health !== undefined && health.state !== "failed");
+    this.#expectNoAlarm(serving.flatMap(({ problems = [] }) => problems.map(({ code }) => code)));
+    this.#expectSnapshots(serving);
+    if (serving.some(needsDeployment)) this.events.add("copy_withheld");
+    return serving;
   }
 
   /** Whether these nodes have answered their calls and applied their log. */
@@ -378,13 +444,15 @@ export class ExceptionRun {
   async #isSettled(): Promise<boolean> {
     if (this.#cluster.leader() === undefined) return false;
     const ready = (await this.#serving()).filter(
-      ({ healthy, isLeader, inSync }) => healthy && (isLeader || inSync !== false),
+      (health) =>
+        (health.healthy || (this.#isDeploying && !health.isLeader && needsDeployment(health))) &&
+        (health.isLeader || health.inSync !== false),
     );
     return ready.length === this.#cluster.names.length && this.#agree(ready);
   }
 
-  #read(cluster: ReleaseCluster, name: string) {
-    return cluster.run(cluster.node(name).read(entriesOf, { level: "ONE" }));
+  #read(cluster: ReleaseCluster, name: string, level: "ONE" | "LEADER" = "ONE") {
+    return cluster.run(cluster.node(name).read(entriesOf, { level }));
   }
 
   async #compare(): Promise<void> {

@@ -5,6 +5,7 @@ import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
 import type { SetAside } from "../../set-aside/index.js";
 import type { FormatLevelCache } from "../../upgrade/index.js";
 import type { EvidenceDeps } from "../../verification/evidence.js";
+import type { AbortView } from "../../verification/replica.js";
 import type { SettingValues } from "./shared-settings.js";
 
 export const VERIFY_INTERVAL_MS = 30_000;
@@ -35,6 +36,8 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends 
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
   readonly evidence?: EvidenceDeps | undefined;
+  /** Undefined if no command of the state machine can be aborted. */
+  readonly aborting?: AbortView | undefined;
   /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
   readonly transport: Transport;

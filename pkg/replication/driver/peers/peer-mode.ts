@@ -579,6 +579,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const node = (): NodeId => this.nodeOf(args.node_id, "node_id");
     switch (action) {
       case "verify":
+        if (args.overruled === true) return () => verification.sendStateTo(node());
         return () => verification.verify();
       case "keep replica":
         return () => verification.keep(node(), args.successor === true);
@@ -765,7 +766,12 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         else await snapshots.sendForced(to, snapshot);
       },
       handOver: () => void this.admin.at(self, { action: this.transferAction, args: {} }),
-      verifyAtLeader: (leader) => this.#callOrThrow(leader, { action: "verify", args: {} }),
+      verifyAtLeader: (leader, overruled) =>
+        this.#callOrThrow(leader, {
+          action: "verify",
+          args: overruled ? { overruled, node_id: this.nameOf(self) } : {},
+        }),
+      isSnapshotWaiting: () => this.snapshots?.isReceived === true,
       keepAtLeader: (leader, source) =>
         this.#callOrThrow(leader, {
           action: "keep replica",

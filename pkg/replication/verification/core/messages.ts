@@ -18,6 +18,8 @@ export type Marker = { readonly id: string } & (
       readonly source: NodeId;
       /** An operator has named `source`; the log may not reproduce its state. */
       readonly chosen?: true;
+      /** `node` has requested the snapshot, and ignores it if it is no longer overruled. */
+      readonly overruled?: true;
     }
 );
 
@@ -90,5 +92,7 @@ export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> 
       readonly result: VerifyAnswers[Kind];
       /** Why a repair has failed. Earlier releases neither send nor read it. */
       readonly failure?: string;
+      /** The node is overruled. `result` then has placeholders, for leaders that do not read this. */
+      readonly overruled?: true;
     }
   | { readonly status: "unknown"; readonly reason: string };
