@@ -475,7 +475,7 @@ export const SETTINGS = {
   "cluster.ha.contact_timeout": optional(
     duration({ minMs: 30, maxMs: 10 * MINUTE }),
     "Time without a response after which a peer counts as disconnected.",
-    { ...HA, defaultNote: "3s with no other timing set, else three heartbeats" },
+    { ...HA, defaultNote: "the failover timeout" },
   ),
   "cluster.ha.failover_timeout": setting(
     duration({ minMs: 100, maxMs: 10 * MINUTE }),
@@ -537,7 +537,7 @@ export const SETTINGS = {
   "cluster.ha.lease_ttl": setting(
     duration({ minMs: 100, maxMs: MINUTE }),
     "3s",
-    "Duration of the primary's lease. The primary stops writing when it expires.",
+    "Duration of the primary's lease. After it expires, the primary keeps writing only while it has in-sync standbys and all of them respond.",
     { ...HA, defaultNote: "1.2s with an arbiter and no other timing set, else 3s" },
   ),
   "cluster.ha.partition_policy": setting(
@@ -624,6 +624,7 @@ export const SETTINGS = {
     duration({ minMs: 1, maxMs: 10 * MINUTE }),
     "5s",
     "Timeout of a write that does not specify its own.",
+    { defaultNote: "5s; in a pair, at least the failover timeout plus 2s" },
   ),
   "cluster.raft.max_inflight_logs": setting(
     count(1, 1_000_000),

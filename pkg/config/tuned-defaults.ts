@@ -17,10 +17,22 @@ export function tunedDefaults(
     ...(RAFT_TIMINGS.some(isSet) && { "cluster.raft.leader_lease_timeout": 500 }),
     ...(isSet("cluster.raft.election_timeout") && { "cluster.raft.early_election": false }),
   };
-  return Object.fromEntries(
-    Object.entries(defaults).filter(([name]) => !isSet(name as SettingName)),
-  );
+  const unlessSet = (some: Partial<Values>): Partial<Values> =>
+    Object.fromEntries(Object.entries(some).filter(([name]) => !isSet(name as SettingName)));
+  const timings = unlessSet(defaults);
+  return { ...timings, ...unlessSet(pairCommitTimeout({ ...values, ...timings })) };
 }
+
+/** A write waits for a failed standby or primary for one failover timeout, and must outlast that. */
+function pairCommitTimeout(values: Values): Partial<Values> {
+  const neededMs = values["cluster.ha.failover_timeout"] + PROMOTION_MS;
+  const isShort =
+    values["cluster.mode"] === "ha_standby" && values["cluster.raft.commit_timeout"] < neededMs;
+  return isShort ? { "cluster.raft.commit_timeout": Math.min(neededMs, COMMIT_MS_MAX) } : {};
+}
+
+const PROMOTION_MS = 2_000;
+const COMMIT_MS_MAX = 600_000;
 
 const PAIR_TIMINGS: readonly SettingName[] = [
   "cluster.ha.heartbeat_ms",

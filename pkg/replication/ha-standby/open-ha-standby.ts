@@ -117,10 +117,13 @@ function toTiming(settings: HaSettings): HaTiming {
 }
 
 function toTicks(settings: HaSettings, tickMs: number): HaTicks {
-  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, fallbackMs, contactTimeoutMs = 0 } = settings;
+  const { heartbeatMs, failoverTimeoutMs, leaseTtlMs, fallbackMs, contactTimeoutMs } = settings;
   const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
   const heartbeatTicks = ticks(heartbeatMs);
-  const contactTicks = Math.max(CONTACT_HEARTBEATS * heartbeatTicks, ticks(contactTimeoutMs));
+  const contactTicks = Math.max(
+    CONTACT_HEARTBEATS * heartbeatTicks,
+    ticks(contactTimeoutMs ?? failoverTimeoutMs),
+  );
   const ttlTicks = Math.floor(leaseTtlMs / tickMs);
   return {
     heartbeatTicks,
@@ -131,7 +134,8 @@ function toTicks(settings: HaSettings, tickMs: number): HaTicks {
     renewTicks: Math.max(1, Math.min(heartbeatTicks, Math.floor(ttlTicks / 3))),
     driftTicks: Math.max(2, Math.ceil(ttlTicks / DRIFT_DIVISOR)),
     fenceTicks: ticks(Math.min(FENCE_MS_MAX, failoverTimeoutMs / 4)),
-    requestTicks: Math.ceil(Math.max(ttlTicks, ticks(contactTimeoutMs)) / 3),
+    // A long failover timeout must not delay the repetition of a lost renewal.
+    requestTicks: Math.ceil(Math.max(ttlTicks, ticks(contactTimeoutMs ?? 0)) / 3),
     switchoverTicks: ticks(failoverTimeoutMs),
     dampingTicks: ticks(DAMPING_MS),
     fallbackTicks: fallbackMs === null ? null : ticks(fallbackMs),

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { runsOf } from "../../support/lane-sampling.js";
 import { CONFIGURATIONS } from "./layout.js";
 import { MUTATIONS } from "./mutations.js";
-import { runSeed } from "./run.js";
+import { ARBITER_CONFIGURATIONS, runArbiterSeed, runSeed } from "./run.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(16);
@@ -26,6 +26,18 @@ describe.each(CONFIGURATIONS)("disk accidents in %s", (configuration) => {
     expect(traces[1]).toEqual(traces[0]);
   });
 });
+
+it.each(ARBITER_CONFIGURATIONS)(
+  "HA-49 %s survives the loss of the arbiter's disk",
+  async (name) => {
+    for (let seed = FIRST; seed < FIRST + runsOf(6); seed += 1) {
+      const { violations } = await runArbiterSeed(name, seed);
+      expect(violations, `npm run accidents -- --arbiter --trace --seed ${seed} ${name}`).toEqual(
+        [],
+      );
+    }
+  },
+);
 
 it("HA-34 a node promoted beside a restored primary says that writes may be missing", async () => {
   const { violations, tags } = await runSeed("pair-witness", 386);

@@ -145,7 +145,7 @@ export async function runElsewhere(world: World, images?: Images): Promise<Image
 }
 
 /** Between two starts, the running nodes may get the time to elect a leader and take writes. */
-async function startInAnyOrder(deployment: Deployment): Promise<void> {
+export async function startInAnyOrder(deployment: Deployment): Promise<void> {
   const { world, machines } = deployment;
   const { random } = world;
   for (const machine of random.shuffle(machines.filter(({ process }) => process === undefined))) {

@@ -26,6 +26,10 @@ export class Deployment {
   onWrite: (machine: Machine) => Promise<void> = async () => {};
   isolated: Machine | undefined;
   readonly #network: SimNetwork;
+  readonly #etcd: EtcdModel;
+  #witness: SimWitness | undefined;
+  #isArbiterDown = false;
+  #isArbiterCut = false;
 
   private constructor(world: World, name: string, bucket: MemoryBucket) {
     const { time, random, layout } = world;
@@ -35,6 +39,7 @@ export class Deployment {
     const defaults = { delayMsMin: 0, delayMsMax: random.pick([1, 5]) };
     this.#network = new SimNetwork({ time, random: random.fork(`network-${name}`), defaults });
     const etcd = new EtcdModel(time);
+    this.#etcd = etcd;
     world.etcdModels.push(etcd);
     const create = (node: string): Machine =>
       new Machine(node, {
@@ -43,7 +48,7 @@ export class Deployment {
         deployment: name,
         connect: (clock) => ({
           backupStore: bucket.connect(() => delay(clock, 2)),
-          etcdClient: etcd.connect(clock, () => this.isolated?.name !== node),
+          etcdClient: etcd.connect(clock, () => this.#reachesArbiter(node)),
         }),
         onElected: (machine) => this.onElected(machine),
       });
@@ -59,8 +64,36 @@ export class Deployment {
   ): Promise<Deployment> {
     const deployment = new Deployment(world, name, bucket);
     const context = { time: world.time, random: world.random, network: deployment.#network };
-    if (world.layout.arbiter === "witness") await new SimWitness(WITNESS, context).start();
+    if (world.layout.arbiter === "witness") deployment.#witness = new SimWitness(WITNESS, context);
+    await deployment.#witness?.start();
     return deployment;
+  }
+
+  #reachesArbiter(node: string): boolean {
+    return !this.#isArbiterDown && !(this.#isArbiterCut && this.isolated?.name === node);
+  }
+
+  stopArbiter(): void {
+    this.world.trace?.("THE ARBITER STOPS");
+    this.#isArbiterDown = true;
+    this.#witness?.crash("kill");
+  }
+
+  async startEmptyArbiter(): Promise<void> {
+    this.world.trace?.("THE ARBITER STARTS EMPTY");
+    this.#etcd.wipe();
+    await this.#witness?.loadDisk();
+    await this.#witness?.start();
+    this.#isArbiterDown = false;
+  }
+
+  /** Lets the isolated machine reach the arbiter, but still not its peers. */
+  reconnectArbiter(): void {
+    this.#isArbiterCut = false;
+    for (const { name } of this.machines) {
+      this.#network.setLink(name, WITNESS, { cut: false });
+      this.#network.setLink(WITNESS, name, { cut: false });
+    }
   }
 
   get leaders(): readonly Machine[] {
@@ -105,6 +138,7 @@ export class Deployment {
   isolate(machine: Machine | undefined): void {
     (machine ?? this.isolated)?.trace(machine ? "IS ISOLATED" : "IS RECONNECTED");
     this.isolated = machine;
+    this.#isArbiterCut = true;
     this.#network.setAll({ cut: false });
     if (machine === undefined) return;
     for (const other of [WITNESS, ...this.machines.map(({ name }) => name)]) {

@@ -64,6 +64,13 @@ export class EtcdModel {
     };
   }
 
+  /** Loses all keys and leases, as a recreated cluster does. */
+  wipe(): void {
+    for (const { cancel } of this.#leases.values()) cancel();
+    this.#leases.clear();
+    this.#keys.clear();
+  }
+
   /** Node.js keeps a composite signal with a listener alive, and with it the whole run. */
   async dispose(): Promise<void> {
     for (const remove of this.#listeners) remove();

@@ -1,9 +1,9 @@
-/** usage: npm run accidents -- [--operations | --sites] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
+/** usage: npm run accidents -- [--operations | --sites | --arbiter] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
 
 import { parseArgs } from "node:util";
 import { CONFIGURATIONS, type Configuration } from "./layout.js";
 import { MUTATIONS } from "./mutations.js";
-import { runOperationsSeed, runSeed } from "./run.js";
+import { ARBITER_CONFIGURATIONS, runArbiterSeed, runOperationsSeed, runSeed } from "./run.js";
 import { SITE_MUTATIONS } from "./sites/mutations.js";
 import { runSitesSeed, SITE_CONFIGURATIONS } from "./sites/scenario.js";
 
@@ -15,17 +15,24 @@ const { values, positionals } = parseArgs({
     without: { type: "string" },
     operations: { type: "boolean", default: false },
     sites: { type: "boolean", default: false },
+    arbiter: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed);
 const count = values.trace ? 1 : Number(values.count);
-const run = values.sites ? runSitesSeed : values.operations ? runOperationsSeed : runSeed;
+const { run, configurations } = chooseSweep();
 const mutation = (values.sites ? SITE_MUTATIONS : MUTATIONS).find(
   ({ rule }) => rule === values.without,
 );
 mutation?.plant();
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
+
+function chooseSweep() {
+  if (values.sites) return { run: runSitesSeed, configurations: SITE_CONFIGURATIONS };
+  if (values.arbiter) return { run: runArbiterSeed, configurations: ARBITER_CONFIGURATIONS };
+  return { run: values.operations ? runOperationsSeed : runSeed, configurations: CONFIGURATIONS };
+}
 
 async function sweep(configuration: Configuration): Promise<void> {
   const totals = new Map<string, number>();
@@ -49,7 +56,7 @@ async function sweep(configuration: Configuration): Promise<void> {
   if (failed > 0) process.exitCode = 1;
 }
 
-const chosen = (values.sites ? SITE_CONFIGURATIONS : CONFIGURATIONS).filter((name) =>
+const chosen = configurations.filter((name) =>
   positionals.length === 0
     ? name === (mutation?.configuration ?? name)
     : positionals.includes(name),
@@ -61,7 +68,7 @@ if (
   count < 1
 ) {
   print(
-    `usage: accidents [--operations | --sites] [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
+    `usage: accidents [--operations | --sites | --arbiter] [--seed N] [--count M] [--trace] [--without RULE] [${CONFIGURATIONS.join(" | ")}] …`,
   );
   process.exitCode = 64;
 } else for (const configuration of chosen) await sweep(configuration);

@@ -3,6 +3,7 @@ import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/opti
 import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { seededRandom, settle } from "../../support/index.js";
+import { arbiterScenario } from "./arbiter-scenario.js";
 import { backupScenario } from "./backup-scenario.js";
 import { clusterScenario } from "./cluster-scenario.js";
 import { type Configuration, chooseLayout } from "./layout.js";
@@ -40,6 +41,20 @@ export function runSeed(configuration: Configuration, seed: number, trace?: Trac
   trace?.(JSON.stringify(layout));
   const scenario = layout.mode === "standalone" ? backupScenario : clusterScenario;
   return runScenario(new World(layout, random, trace), scenario);
+}
+
+export const ARBITER_CONFIGURATIONS = ["pair-witness", "pair-etcd"] as const;
+
+/** A run in which only the arbiter loses its disk. */
+export function runArbiterSeed(
+  configuration: Configuration,
+  seed: number,
+  trace?: Trace,
+): Promise<World> {
+  const random = seededRandom(`arbiter-${configuration}-${seed}`);
+  const layout = chooseLayout(configuration, random);
+  trace?.(JSON.stringify(layout));
+  return runScenario(new World(layout, random, trace), arbiterScenario);
 }
 
 /** A run with intact disks, from which the printed hints must lead back to full service. */

@@ -108,11 +108,52 @@ describe("RA-27 a leader hands over to a voter that keeps running", () => {
 });
 
 it.each([
-  [{}, "NO_STANDBY"],
-  [{ HA_CONTACT_TIMEOUT: "3s" }, "ok"],
-])("HA-7 a killed standby fails writes only past the contact timeout: %o", async (more, code) => {
-  const nodes = await startPair({ HA_HEARTBEAT_MS: "200", HA_FAILOVER_TIMEOUT: "3s", ...more });
+  {},
+  { HA_FAILOVER_TIMEOUT: "5s" },
+  { HA_FAILOVER_TIMEOUT: "12s" },
+  { HA_FAILOVER_TIMEOUT: "2s" },
+  { HA_HEARTBEAT_MS: "200" },
+  { HA_LEASE_TTL: "4s" },
+  { HA_CONTACT_TIMEOUT: "3s" },
+  { HA_FAILOVER_TIMEOUT: "5s", HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" },
+])("HA-7 a killed standby fails no write: %o", async (settings) => {
+  const nodes = await startPair(settings);
   nodes.kill("b");
-  await nodes.time.advance(1_000);
-  expect(await nodes.run(create(nodes, "a", "k"))).toBe(code);
+  const writes = [];
+  for (let at = 0; at < 52; at += 1) {
+    writes.push(create(nodes, "a", `k${at}`));
+    await nodes.time.advance(250);
+  }
+  expect([...new Set(await nodes.run(Promise.all(writes)))]).toEqual(["ok"]);
+});
+
+it("HA-20 a silent primary is replaced after the failover timeout, not the lease", async () => {
+  const nodes = await startPair({ HA_FAILOVER_TIMEOUT: "10s" });
+  cutOff(nodes, "a", "bw");
+  await nodes.time.advance(8_000);
+  expect(nodes.node("b").replicator.isLeader()).toBe(false);
+  await nodes.time.advance(4_000);
+  expect(nodes.node("b").replicator.isLeader()).toBe(true);
+});
+
+it("HA-33 the hint of promote on a lone `sync` primary names every step", async () => {
+  const settings = { HA_ARBITER: "peer", HA_SYNC_MODE: "sync" };
+  const nodes = await startPair(settings);
+  const promote = (args) => nodes.run(nodes.node("a").replicator.order("promote", args));
+  const details = {
+    hint: expect.stringMatching(/sync_fallback.*promote --force --others-stopped/),
+  };
+  nodes.kill("b");
+  await nodes.time.advance(5_000);
+  await expect(promote({})).rejects.toMatchObject({ details });
+  await promote({ others_stopped: true });
+  await expect(promote({})).rejects.toMatchObject({ details });
+
+  await nodes.run(stop(nodes, "a"));
+  nodes.kill("a");
+  const fallback = { ...pairSettings(settings), HA_ROLE: "primary", HA_SYNC_FALLBACK: "async:0s" };
+  await nodes.start(["a"], fallback);
+  await promote({ force: true, others_stopped: true });
+  await nodes.time.advance(100);
+  expect(await nodes.run(create(nodes, "a", "k"))).toBe("ok");
 });

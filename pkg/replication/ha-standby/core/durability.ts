@@ -26,6 +26,8 @@ export function onRecovered(turn: Turn, input: Of<"recovered">): void {
   const votedFor = epoch > hard.term ? null : hard.votedFor;
   s.hard = { ...s.hard, term: epoch, votedFor, epoch };
   s.seen = epoch;
+  // A failed bootstrap leaves this node's own vote, but no entry.
+  s.hasHadPrimary = hard.epoch > 0 && (s.log.last > 0 || votedFor !== options.id);
   s.logged = s.applied;
   s.fenced = epoch > 0 && votedFor !== options.id && options.startsAsPrimary;
   s.promiseUntil =

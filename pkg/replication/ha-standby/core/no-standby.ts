@@ -12,7 +12,9 @@ export function noStandbyRefusal(
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;
   const peers = peersOf(turn, possiblyInSync(turn));
-  const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < ticks.contactTicks);
+  // HA-7: in `semi_sync`, writes wait for a silent standby until it is dropped.
+  const silenceTicks = syncMode === "semi_sync" ? ticks.lostTicks : ticks.contactTicks;
+  const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < silenceTicks);
   if (syncMode === "semi_sync") {
     if (peers.length === 0 || inContact.length > 0) return undefined;
     // HA-7: the arbiter is recording the empty set, after which the write commits without a standby.

@@ -203,6 +203,11 @@ export interface HaState extends LogState<HaMessage> {
   readonly quietSince: number;
   /** This node has promised not to become primary before this tick. */
   readonly promiseUntil: number;
+  /**
+   * HA-49: whether this node's data has belonged to a pair with a primary. The data of a new,
+   * converted or restored node has not.
+   */
+  readonly hasHadPrimary: boolean;
   readonly claim: PromotionAttempt | null;
   /** No promotion attempt starts before this tick. */
   readonly claimAfter: number;
@@ -255,6 +260,7 @@ export const INITIAL_HA_STATE: HaState = {
   early: [],
   quietSince: 0,
   promiseUntil: 0,
+  hasHadPrimary: false,
   claim: null,
   claimAfter: 0,
   failedClaims: 0,
@@ -303,6 +309,7 @@ export function copyState(s: HaState): HaState {
     early: s.early,
     quietSince: s.quietSince,
     promiseUntil: s.promiseUntil,
+    hasHadPrimary: s.hasHadPrimary,
     claim: s.claim,
     claimAfter: s.claimAfter,
     failedClaims: s.failedClaims,

@@ -84,7 +84,10 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
     const names = formatList(silent.length > 0 ? silent : possiblyInSync(turn));
     const [does, is] = silent.length > 1 ? ["do", "are"] : ["does", "is"];
     const reason = `this node is primary already, but refuses writes: ${names} ${does} not answer`;
-    const hint = `if ${names} ${is} stopped: nornicctl promote --others-stopped`;
+    const isStrict = options.syncMode === "sync" && options.ticks.fallbackTicks === null;
+    const hint = isStrict
+      ? noStandbyHint(turn)
+      : `if ${names} ${is} stopped: nornicctl promote --others-stopped`;
     refuse(turn, [ticket], "NO_STANDBY", reason, hint);
   }
 }
@@ -92,9 +95,13 @@ function promoteWhilePrimary(turn: Turn, ticket: number, othersStopped: boolean)
 /** No command lowers the durability of `sync`; only its fallback setting does. */
 function noStandbyHint({ options }: Turn): string {
   if (options.syncMode !== "sync") return RETRY_HINT;
-  return options.ticks.fallbackTicks === null
-    ? "start a standby, or restart this node with cluster.ha.sync_fallback set to async:DURATION"
-    : "start a standby, or wait for the delay of cluster.ha.sync_fallback";
+  if (options.ticks.fallbackTicks !== null)
+    return "start a standby, or wait for the delay of cluster.ha.sync_fallback";
+  const restart =
+    "start a standby, or restart this node with cluster.ha.sync_fallback set to async:DURATION";
+  // After its restart, nothing tells this node that no standby was promoted.
+  if (options.arbiter === "lease" || options.policy === "availability") return restart;
+  return `${restart}, and then, if no standby was promoted and all stay stopped, run nornicctl promote --force --others-stopped`;
 }
 
 const NO_SUCCESSOR = `${ARBITER_UNREACHABLE.reason}, so no other node could take over; this node stays primary`;

@@ -6,7 +6,7 @@ import type { ArbiterOutcome } from "../effects.js";
 import { requestArbiter, type Turn } from "../turn.js";
 import { hasAuthority, holdsLease } from "./authority.js";
 import { adoptInSyncSet } from "./in-sync.js";
-import { stepDown } from "./roles.js";
+import { stepDown, stepDownToReclaim } from "./roles.js";
 
 /**
  * HA-4: renews the primary's lease well before it expires, and times out pending requests to the
@@ -83,6 +83,13 @@ function onLeaseLost(turn: Turn, record: LeaseRecord): void {
   const { s, options } = turn;
   const epoch: Term = s.hard.term;
   s.seen = Math.max(s.seen, record.epoch) as Term;
+  if (record.epoch === 0) {
+    // HA-49: no other node has the lease, so this one reclaims it without a timeout.
+    const reason = "the arbiter has lost its record";
+    note(turn, "lease_lost", reason);
+    stepDownToReclaim(turn, reason);
+    return;
+  }
   note(turn, "lease_lost", `the arbiter holds epoch ${record.epoch} of ${record.holder}`);
   stepDown(turn, `the arbiter refused to renew the lease of epoch ${epoch}`);
   if (record.holder === options.id) s.quietSince = Number.NEGATIVE_INFINITY;

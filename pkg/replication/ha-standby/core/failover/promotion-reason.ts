@@ -5,7 +5,7 @@ import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import type { Turn } from "../turn.js";
-import { hasIntactMember } from "./rolled-back.js";
+import { hasIntactMember, rolledBackPrimary } from "./rolled-back.js";
 
 /** The next action of a promotion attempt. */
 export type Decision =
@@ -115,6 +115,7 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   if (record.held && record.holder !== null && record.holder !== options.id) {
     return failPrimaryExists(record.holder);
   }
+  if (isRecordLost(turn, attempt)) return decideWithoutRecord(turn, attempt);
   if (record.epoch === 0) return decideBootstrap(turn, attempt);
   const basis = basisOf(turn, record);
   const isLastPrimary = rules.isLastPrimary({
@@ -144,11 +145,47 @@ function decideWithArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
   const decision = decideByNewestLog(turn, attempt);
   if (decision.kind !== "go" || hasIntactMember(turn, attempt, basis)) return decision;
   const reason = `acknowledged writes may be missing: only ${formatList(basis.inSync)} had all of them, and returned with an empty or older disk`;
-  const remedy = byCommand(
-    { name: "promote", args: ["--force"], isConditional: true },
-    (line) => `bring the original disk back, or accept the loss: ${line}`,
-  );
-  return failUntilOperatorActs(reason, remedy);
+  return failUntilOperatorActs(reason, ACCEPT_LOSS);
+}
+
+const ACCEPT_LOSS = byCommand(
+  { name: "promote", args: ["--force"], isConditional: true },
+  (line) => `bring the original disk back, or accept the loss: ${line}`,
+);
+
+/** HA-49: whether the arbiter has no record of a pair that has had a primary. */
+export function isRecordLost({ s }: Turn, { record }: PromotionAttempt): boolean {
+  return record?.epoch === 0 && s.hasHadPrimary;
+}
+
+/**
+ * HA-49: without its record, the arbiter cannot tell who was in sync, or who still relies on a
+ * lease. The newest log therefore wins, and a silent node counts as a possible primary.
+ */
+function decideWithoutRecord(turn: Turn, attempt: PromotionAttempt): Decision {
+  const { s, options } = turn;
+  const silent = unresponsivePeers(turn, attempt);
+  const isForced = attempt.ticket !== null && attempt.force;
+  if (isForced && (attempt.othersStopped || silent.length === 0)) return proceed("order");
+  if (silent.length > 0) {
+    if (!hasTimedOut(turn, attempt, options.ticks.fenceTicks)) return WAIT;
+    const names = formatList(silent);
+    const [does, is] = silent.length === 1 ? ["does", "is"] : ["do", "are"];
+    const remedy = byCommand(
+      { name: "promote", args: ["--force", "--others-stopped"], isConditional: true },
+      (line) =>
+        `start ${names}; or, if ${names} ${is} stopped and this node has the newest data: ${line}`,
+    );
+    const cause = `the arbiter has lost its record, and ${names} ${does} not answer`;
+    return failUntilOperatorActs(cause, remedy);
+  }
+  // The last primary resumes its role, which is no failover.
+  const isLastPrimary = s.hard.votedFor === options.id;
+  const decision = decideByNewestLog(turn, attempt, isLastPrimary);
+  const rolledBack = isLastPrimary ? undefined : rolledBackPrimary(turn, attempt);
+  if (decision.kind !== "go" || rolledBack === undefined) return decision;
+  const reason = `acknowledged writes may be missing: the arbiter has lost its record, and ${rolledBack} returned with an empty or older disk`;
+  return failUntilOperatorActs(reason, ACCEPT_LOSS);
 }
 
 /** HA-41: the last primary resumes its role unless a standby has entries that it lacks. */
@@ -260,8 +297,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
     const text = "start one node with cluster.ha.role set to primary";
     return failUntilOperatorActs("there has been no primary yet", { text });
   }
-  // An arbiter's record proves that there has never been a primary, so bootstrap may proceed after
-  // a timeout. Without an arbiter, every peer must respond.
+  // Neither this node nor the arbiter knows of a primary, so bootstrap may proceed after a
+  // timeout. Without an arbiter, every peer must respond.
   const enough =
     options.arbiter === "lease" && hasTimedOut(turn, attempt, options.ticks.fenceTicks * 2);
   if (!haveAllResponded(turn, attempt) && !enough) return WAIT;
@@ -269,8 +306,8 @@ function decideBootstrap(turn: Turn, attempt: PromotionAttempt): Decision {
 }
 
 /** HA-22: promotes this node if all nodes respond, none has a primary, and none has a newer log. */
-function decideByNewestLog(turn: Turn, attempt: PromotionAttempt): Decision {
-  if (!isAutomatic(turn) && attempt.ticket === null) {
+function decideByNewestLog(turn: Turn, attempt: PromotionAttempt, isResuming = false): Decision {
+  if (!isResuming && !isAutomatic(turn) && attempt.ticket === null) {
     const reason = turn.s.paused ? "automatic failover is paused" : "automatic failover is off";
     const remedy = byCommand(
       { name: "promote", args: [] },

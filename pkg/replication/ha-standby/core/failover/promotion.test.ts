@@ -7,12 +7,13 @@ const LONG = 100;
 const leads = (cluster: TestCluster, id: string) => () => cluster.view(id).isLeader;
 
 describe("bootstrap", () => {
-  /**
-   * The node is configured as primary, but its disk has another node's epoch. The arbiter is empty.
-   */
+  /** The node is configured as primary, but has stored another node's epoch. The arbiter is empty. */
   function followsConfiguredRole(rules: Partial<Rules>): boolean {
     const cluster = new TestCluster(["a", "b"], {}, rules);
-    cluster.boot("a", { terms: [1, 3], votedFor: "b" });
+    cluster.boot("a");
+    cluster.tick(1);
+    const fence = { epoch: inEpoch(3), candidate: name("b"), reason: "test" };
+    cluster.message("b", "a", { kind: "fence", ...fence });
     cluster.tick(LONG);
     return cluster.view("a").role === "primary";
   }
@@ -28,6 +29,13 @@ describe("bootstrap", () => {
   it("HA-17 the configured role does not override a stored epoch", () => {
     expect(followsConfiguredRole({})).toBe(false);
     expect(followsConfiguredRole({ startsAsPrimary: (configured) => configured })).toBe(true);
+  });
+
+  it.each(["a", "b"])("HA-49 an empty arbiter founds no pair in an epoch of %s", (votedFor) => {
+    const cluster = new TestCluster(["a", "b"]);
+    cluster.boot("a", { terms: [1, 3], votedFor });
+    cluster.tick(LONG);
+    expect(cluster.view("a").role).toBe(votedFor === "a" ? "standby" : "fenced");
   });
 
   it("HA-17 needs a response from every node when there is no arbiter (FC-096)", () => {

@@ -14,6 +14,7 @@ import {
   decidePromotion,
   type Failure,
   findNewerLog,
+  isRecordLost,
 } from "./promotion-reason.js";
 import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
 
@@ -221,8 +222,8 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
   // An unreachable node may have used higher epochs than any responding node knows of.
   const hasUnreachablePeers =
     attempt.ticket !== null && attempt.answers.size < options.peers.length;
-  const needsEpochGap =
-    options.arbiter === "peer" && (promotionReason === "order" || hasUnreachablePeers);
+  const isUnrecorded = options.arbiter === "peer" || isRecordLost(turn, attempt);
+  const needsEpochGap = isUnrecorded && (promotionReason === "order" || hasUnreachablePeers);
   const highest = Math.max(s.hard.term, s.seen, attempt.record?.epoch ?? 0, ...known);
   const epoch = nextEpoch(turn, highest + (needsEpochGap ? FORCED_EPOCH_GAP : 0));
   setEpoch(turn, epoch, options.id);
@@ -231,7 +232,7 @@ function fence(turn: Turn, attempt: PromotionAttempt, promotionReason: Promotion
 }
 
 /**
- * HA-22: epoch increment of a manual promotion without an arbiter, to outrank epochs that
+ * HA-22: epoch increment of a manual promotion without an arbiter's record, to outrank epochs that
  * unreachable nodes may have used.
  */
 const FORCED_EPOCH_GAP = 1000;

@@ -30,6 +30,7 @@ export function becomePrimary(
   const pausedSince = attempt.promotionReason === "own" ? null : (s.follow?.lastContactAt ?? null);
   const hasLivePeer = attempt.answers.size + attempt.fenced.size > 0 || s.follow?.yielded === true;
   setEpoch(turn, grant.epoch, options.id);
+  s.hasHadPrimary = true;
   s.dampedUntil = s.now + options.ticks.dampingTicks;
   s.claim = null;
   s.failedClaims = 0;
@@ -197,6 +198,7 @@ export function followPrimary(turn: Turn, primary: NodeId, epoch: Term): void {
   stepDown(turn, `${primary} is primary in epoch ${epoch}`);
   abortPromotion(turn, `${primary} is primary in epoch ${epoch}`);
   setEpoch(turn, epoch, primary);
+  s.hasHadPrimary = true;
   s.seen = Math.max(s.seen, epoch) as Term;
   s.basis = null;
   s.fenced = false;

@@ -48,7 +48,8 @@ export function rolledBackPrimary(turn: Turn, attempt: PromotionAttempt): NodeId
     if (beginsHistory({ term }, { index: s.log.last, term: epoch })) return true;
     return isRolledBack(turn, attempt, { epoch, holder: id }, id);
   };
-  if (record === null) return options.peers.find((id) => hasLost(id, lastPosition(s.log).term));
+  if (record === null || record.epoch === 0)
+    return options.peers.find((id) => hasLost(id, lastPosition(s.log).term));
   const { holder, inSync } = record;
   if (holder === null || !hasLost(holder, record.epoch)) return undefined;
   const isComplete = inSync.includes(options.id) && holder !== options.id;
