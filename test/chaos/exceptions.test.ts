@@ -1,122 +1,241 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
+import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
 import { mayOtherNodeServe } from "../../pkg/replication/errors.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { logTail } from "../harness/node-logs.js";
-import { bundleUrl } from "../harness/nornicd.js";
+import { bundleUrl, NORNICCTL } from "../harness/nornicd.js";
 import { until } from "../harness/until.js";
+import { Members, type MembersMode } from "./support/members.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const RECORDS = 100_000;
 const CALL_EVERY_MS = 10;
 const MEMBER = fileURLToPath(new URL("./support/ledger-member.mjs", import.meta.url));
-const NODES = [0, 1, 2];
+const ALARMS = [
+  "replica_differs",
+  "apply_not_deterministic",
+  "repair_withheld",
+  "storage_lost",
+  "acknowledged_command_aborted",
+  "node_failed",
+];
+const PAYMENTS = { valid: 1, large: 500, bad: 1 } as const;
 
-it("SM-24 leader kills and a rolling correction need no operator while commands throw", async () => {
-  const environments = await clusterEnvironments("raft");
-  const pending = NODES.map(() => new Map<number, (result: unknown) => void>());
-  let calls = 0;
-  const logs = NODES.map((at) => logTail(`node ${at}`));
-  const children: ChildProcess[] = [];
-  let phase = "loading";
-  const respond = (at: number, id: number, result: unknown = { failure: "COMMIT_UNKNOWN" }) => {
-    pending[at].get(id)?.(result);
-    pending[at].delete(id);
-  };
-  const start = (at: number, release: string) => {
-    const env = { ...environments[at], NORNICDB_CLUSTER_RELEASE_ID: release };
-    children[at] = spawn(process.execPath, [MEMBER, bundleUrl("index")], {
-      env,
-      stdio: ["ignore", "pipe", "inherit", "ipc"],
+const mayContinue = ({ healthy, reason }) => healthy || /continue the deployment/.test(reason);
+
+/** A cluster, and its clients. An applied payment returns its number, which the checker compares. */
+class Ledger {
+  readonly members: Members;
+  readonly #outcomes: Promise<{ kind: string; failure?: string; result?: number }>[] = [];
+  readonly #waiting: (() => void)[] = [];
+  #load: Promise<void> | undefined;
+  #isLoading = false;
+
+  private constructor(members: Members) {
+    this.members = members;
+  }
+
+  static async of(mode: MembersMode): Promise<Ledger> {
+    const members = await Members.of(mode, [MEMBER, bundleUrl("index")]);
+    const ledger = new Ledger(members);
+    for (const id of members.ids) ledger.start(id, "faulty");
+    await members.call(await members.leader(), "apply", {
+      command: { op: "fill", count: RECORDS },
     });
-    children[at].on("message", ({ id, result }) => respond(at, id, result));
-    children[at].on("disconnect", () => [...pending[at].keys()].map((id) => respond(at, id)));
-    createInterface({ input: children[at].stdout }).on("line", (line) => logs[at]([line]));
-  };
-  const stop = (at: number, signal: NodeJS.Signals) =>
-    children[at].kill(signal) && once(children[at], "exit");
-  onTestFinished(async () => {
-    phase = "ended";
-    await Promise.all(NODES.map((at) => stop(at, "SIGKILL")));
-  });
-  const call = (at: number, method: string, args = {}) =>
-    new Promise((resolve) => {
-      const id = ++calls;
-      pending[at].set(id, resolve);
-      children[at].send({ id, method, args }, (error) => error && respond(at, id));
-    });
-  const leaderOf = async (nodes: number[]) => {
-    const find = async () => {
-      const all = await Promise.all(
-        nodes.map(async (at) => ({ at, ...(await call(at, "health")) })),
-      );
-      return all.every(({ healthy }) => healthy) && all.find(({ isLeader }) => isLeader);
+    for (const id of members.ids) {
+      await members.call(id, "payments");
+      await members.call(id, "compact");
+    }
+    return ledger;
+  }
+
+  start(id: string, release: string): void {
+    this.members.start(id, { NORNICDB_CLUSTER_RELEASE_ID: release });
+  }
+
+  async deploy(id: string, release: string): Promise<void> {
+    await this.members.stop(id, "SIGTERM");
+    this.start(id, release);
+  }
+
+  async lead(target: string): Promise<void> {
+    const { members } = this;
+    const leader = await members.leader();
+    const action = members.ids.length === 2 ? "switch over" : "transfer leadership";
+    if (leader !== target) await members.call(leader, "order", { action, target });
+    expect(await members.leader()).toBe(target);
+  }
+
+  /** Repeats the call at each node in turn, under one request id, until its outcome is known. */
+  pay(kind: keyof typeof PAYMENTS, ids = this.members.ids) {
+    const { members } = this;
+    const count = this.#outcomes.length;
+    const command = {
+      op: "pay",
+      id: kind === "bad" ? -1 : count % RECORDS,
+      amount: PAYMENTS[kind],
     };
-    return (await until(`the nodes ${nodes} serve`, find)).at;
-  };
-
-  const outcomes: Promise<string>[] = [];
-  const send = async (kind: string, id: number, amount: number) => {
-    const request = { requestId: `r${outcomes.length}`, command: { op: "pay", id, amount } };
-    for (let turn = outcomes.length; phase !== "ended"; await sleep(200)) {
-      const { failure = "applied" } = await call(turn++ % NODES.length, "apply", request);
-      if (failure !== "COMMIT_UNKNOWN" && !mayOtherNodeServe(failure)) return `${kind}: ${failure}`;
-    }
-    return "open";
-  };
-  const waiting: (() => void)[] = [];
-  const sendBad = () => {
-    outcomes.push(send("bad", -1, 1));
-    waiting.pop()?.();
-  };
-  const generate = async () => {
-    const startMs = performance.now();
-    for (let at = 1; phase === "loading"; at += 1) {
-      const earlyMs = startMs + at * CALL_EVERY_MS - performance.now();
-      if (earlyMs > 0) await sleep(earlyMs);
-      outcomes.push(
-        at % 10 === 0 ? send("large", at % RECORDS, 500) : send("valid", at % RECORDS, 1),
-      );
-      if (at % 500 === 0) sendBad();
-    }
-  };
-  /** Waits for the next bad command, so that the fault hits it in flight. */
-  const nextBad = () => new Promise<void>((resolve) => waiting.push(resolve));
-
-  for (const at of NODES) start(at, "faulty");
-  await call(await leaderOf(NODES), "apply", { command: { op: "fill", count: RECORDS } });
-  for (const at of NODES) await call(at, "payments").then(() => call(at, "compact"));
-  const load = generate();
-  for (let round = 0; round < ROUNDS; round += 1) {
-    const leader = await leaderOf(NODES);
-    await nextBad();
-    await sleep(2 + 2 * round);
-    await stop(leader, "SIGKILL");
-    await leaderOf(NODES.filter((at) => at !== leader));
-    start(leader, "faulty");
+    const request = { requestId: `r${count}`, command };
+    const send = async () => {
+      for (let turn = count; !members.isClosed; await sleep(200)) {
+        const { failure, result } = await members.call(ids[turn++ % ids.length], "apply", request);
+        if (failure !== "COMMIT_UNKNOWN" && !(failure && mayOtherNodeServe(failure)))
+          return { kind, failure, result };
+      }
+      return { kind, failure: "open" };
+    };
+    this.#outcomes.push(send());
+    return this.#outcomes[count];
   }
-  for (const at of NODES) {
-    await leaderOf(NODES);
-    await nextBad();
-    await stop(at, "SIGTERM");
-    start(at, "corrected");
-  }
-  await leaderOf(NODES);
-  await nextBad();
-  phase = "draining";
-  await load;
 
-  const results = await Promise.all(outcomes);
-  expect([...new Set(results)].sort()).toEqual([
-    "bad: Rejection",
-    "bad: TypeError",
-    "large: NoFunds",
-    "valid: applied",
-  ]);
-  const applied = results.filter((one) => one === "valid: applied").length;
-  for (const at of NODES) expect(await call(at, "payments")).toBe(applied);
+  /** @param badEvery - the number of other calls between two that throw */
+  startLoad(badEvery: number): void {
+    const generate = async () => {
+      for (let at = 1; this.#isLoading && !this.members.isClosed; at += 1) {
+        await sleep(CALL_EVERY_MS);
+        void this.pay(at % 10 === 0 ? "large" : "valid");
+        if (at % badEvery !== 0) continue;
+        void this.pay("bad");
+        this.#waiting.pop()?.();
+      }
+    };
+    this.#isLoading = true;
+    this.#load = generate();
+  }
+
+  /** Waits for the next bad command, so that a fault hits it in flight. */
+  nextBad(): Promise<void> {
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  /**
+   * Ends the load. Every node must then hold exactly the acknowledged payments.
+   * @returns the kinds of outcomes
+   */
+  async check(): Promise<string[]> {
+    const { members } = this;
+    this.#isLoading = false;
+    await this.#load;
+    const outcomes = await Promise.all(this.#outcomes);
+    const numbers = outcomes.flatMap(({ result }) => result ?? []).sort((a, b) => a - b);
+    expect(numbers.findIndex((number, at) => number !== at + 1)).toBe(-1);
+    const leader = await members.leader();
+    for (const id of members.ids) expect(await members.call(id, "payments")).toBe(numbers.length);
+    const verified = await members.call(leader, "order", { action: "verify" });
+    expect(verified).toMatchObject({ rounds: [{ result: "equal" }] });
+    expect(members.events.filter(({ event }) => ALARMS.includes(event))).toEqual([]);
+    const kinds = outcomes.map(({ kind, failure = "applied" }) => `${kind}: ${failure}`);
+    return [...new Set(kinds)].sort();
+  }
+}
+
+function wait(endpoint: string): Promise<{ exit: unknown; text: string }> {
+  const args = [NORNICCTL, "--endpoint", endpoint, "wait", "--timeout", "1s"];
+  return new Promise((resolve) =>
+    execFile(process.execPath, args, (error, text) => resolve({ exit: error?.code ?? 0, text })),
+  );
+}
+
+describe.each(["raft", "ha_standby"] as const)("in %s", (mode) => {
+  it("SM-24 leader kills and a rolling correction need no operator while commands throw", async () => {
+    const ledger = await Ledger.of(mode);
+    const { members } = ledger;
+    ledger.startLoad(300);
+    for (let round = 0; round < ROUNDS; round += 1) {
+      const leader = await members.leader();
+      await ledger.nextBad();
+      await sleep(2 + 2 * round);
+      await members.stop(leader, "SIGKILL");
+      await members.leader(members.others(leader));
+      ledger.start(leader, "faulty");
+    }
+    for (const id of members.ids) {
+      await members.leader(members.ids, mayContinue);
+      await ledger.nextBad();
+      await ledger.deploy(id, "corrected");
+    }
+    await members.leader();
+    await ledger.nextBad();
+    expect(await ledger.check()).toEqual([
+      "bad: Rejection",
+      "bad: TypeError",
+      "large: NoFunds",
+      "valid: applied",
+    ]);
+  });
+
+  it("SM-31 a leader's kill during a deployment loses no acknowledged command", async () => {
+    const ledger = await Ledger.of(mode);
+    const { members } = ledger;
+    const releaseOf = (id: string) => (id === "a" ? "lenient" : "faulty");
+    await ledger.deploy("a", "lenient");
+    for (let round = 0; round < ROUNDS; round += 1) {
+      // The new release leads and the survivors throw, and then the reverse.
+      const leader = round % 2 === 0 ? "a" : "b";
+      await ledger.lead(leader);
+      const calls = ["valid", "bad", "valid"].map((kind) => ledger.pay(kind, [leader]));
+      await (round % 4 < 2 ? calls[1] : sleep(round));
+      await members.stop(leader, "SIGKILL");
+      calls.push(...["valid", "bad"].map((kind) => ledger.pay(kind)));
+      await until("a survivor is elected", async () => {
+        const reports = await Promise.all(
+          members.others(leader).map((id) => members.call(id, "health")),
+        );
+        return reports.some(({ role }) => role === "leader" || role === "primary");
+      });
+      ledger.start(leader, releaseOf(leader));
+      await Promise.all(calls);
+    }
+    for (const id of members.others("a")) {
+      await members.leader();
+      await ledger.deploy(id, "lenient");
+    }
+    const outcomes = await ledger.check();
+    expect(outcomes).toEqual(["bad: TypeError", "bad: applied", "valid: applied"]);
+  });
+
+  it("SM-33 an overruled member copies once, and the deployment continues", async () => {
+    const ledger = await Ledger.of(mode);
+    const { members } = ledger;
+    const old = members.ids.at(-1) as string;
+    await ledger.deploy("a", "lenient");
+    await ledger.lead("a");
+    if (mode === "raft") await members.stop("b", "SIGTERM");
+    const before = members.count("snapshot_received", old);
+    expect(await ledger.pay("bad", [old])).toMatchObject({ result: 1 });
+    await until("the copy", async () => (await members.call(old, "payments")) === 1);
+
+    ledger.startLoad(25);
+    if (mode === "raft") ledger.start("b", "lenient");
+    for (let left = 20; left > 0; left -= 1) await ledger.nextBad();
+    expect(members.count("snapshot_received", old) - before).toBe(1);
+    expect(await wait(members.adminUrl(old))).toEqual({
+      exit: 2,
+      text: expect.stringContaining("continue the deployment"),
+    });
+    await ledger.deploy(old, "lenient");
+    await members.leader();
+    expect(await ledger.check()).toEqual(["bad: applied", "large: NoFunds", "valid: applied"]);
+  });
+
+  it("SM-25 a member catches up behind 1,000 aborted commands without repeating them", async () => {
+    const ledger = await Ledger.of(mode);
+    const { members } = ledger;
+    const leader = await members.leader();
+    const [behind] = members.others(leader);
+    await members.stop(behind, "SIGTERM");
+    const { lastIndex } = await members.call(leader, "health");
+    for (let count = 0; count < 1_000; count += 1)
+      await Promise.all([ledger.pay("bad", [leader]), ledger.pay("valid", [leader])]);
+    // Each failed call has left its command and an abort.
+    const entries = (await members.call(leader, "health")).lastIndex - lastIndex;
+    expect(entries).toBeGreaterThanOrEqual(3_000);
+    ledger.start(behind, "faulty");
+    expect(await ledger.check()).toEqual(["bad: TypeError", "valid: applied"]);
+    const { badExecutions, cpuMs } = await members.call(behind, "work");
+    console.log(`${entries} entries in ${cpuMs} ms of CPU time, with ${badExecutions} exceptions`);
+    expect(members.count("snapshot_received", behind)).toBe(0);
+    // A batch of the leader can end between a command and its abort.
+    expect(badExecutions).toBeLessThan(20);
+  });
 });

@@ -1,7 +1,11 @@
-// A node of the chaos test `exceptions`. Its argument is the URL of the library.
+// A node of the chaos test `exceptions`. Its argument is the URL of the library. A payment from an
+// unknown account throws in the release `faulty`, is rejected in `corrected`, and counts in `lenient`.
+
+import { logger, serve } from "./member-program.mjs";
 
 const { openStateMachine, reject } = await import(process.argv[2]);
-const isCorrected = process.env.NORNICDB_CLUSTER_RELEASE_ID === "corrected";
+const release = process.env.NORNICDB_CLUSTER_RELEASE_ID;
+let badExecutions = 0;
 
 class NoFunds extends Error {}
 
@@ -15,28 +19,21 @@ const ledger = {
     },
     pay(state, { id, amount }) {
       const account = state.accounts.get(id);
-      if (isCorrected && !account) reject("NOT_FOUND", "no such account");
+      if (!account) badExecutions += 1;
+      if (!account && release === "corrected") reject("NOT_FOUND", "no such account");
       if (amount > account?.balance) throw new NoFunds("insufficient funds");
       state.payments += 1;
-      account.balance -= amount;
+      if (account || release !== "lenient") account.balance -= amount;
+      return state.payments;
     },
   },
 };
-const log = (level, event, text) => level !== "debug" && console.log(new Date(), event, text);
-const logger = { log, child: () => logger };
 const node = await openStateMachine(ledger, { env: process.env, logger });
 
-const METHODS = {
+serve(node, {
   apply: ({ command, requestId }) => node.apply(command, { requestId }),
-  health: () => node.health(),
   compact: () => node.replicator.compact({ timeoutMs: 60_000 }),
+  order: ({ action, ...args }) => node.replicator.order(action, args, { timeoutMs: 60_000 }),
   payments: () => node.read(({ payments }) => payments, { level: "LEADER" }),
-};
-process.on("message", async ({ id, method, args }) => {
-  const result = await METHODS[method](args).catch(({ code, rejection, exception }) => ({
-    failure: (rejection ?? exception)?.name ?? code,
-  }));
-  process.send({ id, result });
+  work: async () => ({ badExecutions, cpuMs: Math.round(process.cpuUsage().user / 1_000) }),
 });
-process.on("disconnect", () => process.exit());
-process.once("SIGTERM", () => node.close().then(() => process.exit()));
