@@ -11,7 +11,8 @@ import {
   unqualifiedName,
 } from "../tables/definition.js";
 import { lastValueOf, type Sequence, sequencesOf } from "../tables/sequence.js";
-import { type SqlType, typeInfo, typeNamed, typeOfOid } from "../types/types.js";
+import { pseudoTypeNamed, pseudoTypeOfOid } from "../types/pseudo-types.js";
+import { type SqlType, typeDisplayedAs, typeInfo, typeOfOid } from "../types/types.js";
 import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.js";
 import { indexBtrees, tableBtrees } from "./btrees.js";
 import { UNSUPPORTED_CATALOGS } from "./columns.js";
@@ -230,6 +231,8 @@ export class Catalog implements Relations, Naming {
   nameOf(type: SqlType, oid: number): string {
     if (oid === 0) return "-";
     if (type === "regtype") {
+      const pseudo = pseudoTypeOfOid(oid);
+      if (pseudo !== undefined) return pseudo.displayName;
       const known = typeOfOid(oid);
       return known === undefined ? String(oid) : typeInfo(known).displayName;
     }
@@ -259,8 +262,10 @@ export class Catalog implements Relations, Naming {
     const { last, schema } = splitName(text);
     const name = unquoted(last);
     if (type === "regtype") {
+      const pseudo = pseudoTypeNamed(name);
+      if (pseudo !== undefined) return pseudo.oid;
       const isList = name.startsWith("_") || name.endsWith("[]");
-      const known = typeNamed(isList ? name.replace(/^_|\[\]$/g, "") : name);
+      const known = typeDisplayedAs(isList ? name.replace(/^_|\[\]$/g, "") : name);
       if (known !== undefined) return typeInfo(isList ? `${known}[]` : known).oid;
       const schemas = schema === undefined ? this.searchPath : [schema];
       if (this.#oidIn(schemas, name.replace(/\[\]$/, "")) !== undefined)

@@ -3,7 +3,8 @@ import type { Column } from "../compile/typed.js";
 import { FIRST_FUNCTION_OID, FUNCTION_NAMES } from "../functions/signatures.js";
 import { type TableColumn, type TableIndex, unqualifiedName } from "../tables/definition.js";
 import { typeModifier } from "../types/modifiers.js";
-import { BASE_TYPES, elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
+import { PSEUDO_TYPES } from "../types/pseudo-types.js";
+import { BASE_TYPES, elementOf, isArray, type SqlType, type TypeInfo, typeInfo } from "../types/types.js";
 import { defaultText, viewText } from "./deparse.js";
 import { dependencies, extensions, viewRules } from "./dependencies.js";
 import {
@@ -166,35 +167,46 @@ function identityOf({ sequence, isAlways }: TableColumn): "" | "a" | "d" {
 function* types(): Iterable<Row> {
   for (const base of BASE_TYPES)
     for (const type of [base, `${base}[]`] as const) {
-      const { oid, arrayOid, size, category } = typeInfo(type);
-      if (oid === 0) continue;
+      const info = typeInfo(type);
+      if (info.oid === 0) continue;
+      const elementOid = isArray(type) ? typeInfo(elementOf(type)).oid : 0;
       yield {
-        oid,
-        typname: isArray(type) ? `_${base}` : base,
-        typnamespace: PG_CATALOG_OID,
-        typowner: USER_OID,
-        typlen: size,
-        typbyval: size > 0 && size <= 8,
-        typtype: base === "void" ? "p" : "b",
-        typcategory: category,
+        ...typeRow(isArray(type) ? `_${base}` : base, info, elementOid),
         typispreferred: ["bool", "text", "float8", "timestamptz", "interval", "oid"].includes(type),
-        typisdefined: true,
-        typdelim: ",",
-        typelem: isArray(type) ? typeInfo(elementOf(type)).oid : 0,
-        typarray: arrayOid,
-        typalign: "i",
         typstorage: storageOf(type),
-        typtypmod: -1,
-        typndims: 0,
         typcollation: collated(type) ? COLLATION_OIDS.default : 0,
-        ...(isArray(type) && {
-          typinput: ARRAY_FUNCTION_OIDS.array_in,
-          typoutput: ARRAY_FUNCTION_OIDS.array_out,
-          typreceive: ARRAY_FUNCTION_OIDS.array_recv,
-          typsend: ARRAY_FUNCTION_OIDS.array_send,
-        }),
       };
     }
+  for (const type of PSEUDO_TYPES) yield typeRow(type.name, type, type.elementOid);
+}
+
+function typeRow(name: string, { oid, arrayOid, size, category }: TypeInfo, elementOid: number): Row {
+  return {
+    oid,
+    typname: name,
+    typnamespace: PG_CATALOG_OID,
+    typowner: USER_OID,
+    typlen: size,
+    typbyval: size > 0 && size <= 8,
+    typtype: category === "P" || category === "X" ? "p" : "b",
+    typcategory: category,
+    typispreferred: false,
+    typisdefined: true,
+    typdelim: ",",
+    typelem: elementOid,
+    typarray: arrayOid,
+    typalign: "i",
+    typstorage: size === -1 ? "x" : "p",
+    typtypmod: -1,
+    typndims: 0,
+    typcollation: 0,
+    ...(elementOid !== 0 && {
+      typinput: ARRAY_FUNCTION_OIDS.array_in,
+      typoutput: ARRAY_FUNCTION_OIDS.array_out,
+      typreceive: ARRAY_FUNCTION_OIDS.array_recv,
+      typsend: ARRAY_FUNCTION_OIDS.array_send,
+    }),
+  };
 }
 
 const role = ({ user }: CatalogSource): Row => ({

@@ -5,6 +5,7 @@ import { missingParameter } from "../settings/postgres-parameters.js";
 import { elementsOf, unpackItems } from "../types/arrays.js";
 import { encodingNamed } from "../types/encodings.js";
 import { modifierText } from "../types/modifiers.js";
+import { pseudoTypeOfOid } from "../types/pseudo-types.js";
 import { typeInfo, typeOfOid } from "../types/types.js";
 import { POSTGRES_VERSION } from "../version.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
@@ -20,7 +21,7 @@ const ENCODING_NAMES = `SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 
 
 /** Built-in objects are in `pg_catalog`, so those that exist are visible. */
 const BUILT_IN_LOOKUPS: Readonly<Record<string, SqlFunction>> = {
-  pg_type_is_visible: (oid: bigint) => (oid !== 0n && typeOfOid(Number(oid)) !== undefined) || null,
+  pg_type_is_visible: (oid: bigint) => (oid !== 0n && (typeOfOid(Number(oid)) ?? pseudoTypeOfOid(Number(oid))) !== undefined) || null,
   pg_function_is_visible: (oid: bigint) => describeFunction(Number(oid)) !== undefined || null,
   pg_collation_is_visible: (oid: bigint) =>
     Object.values<number>(COLLATION_OIDS).includes(Number(oid)) || null,
@@ -88,7 +89,7 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     format_type: (oid: bigint, modifier: bigint) => {
       if (oid === 0n) return "-";
       const type = typeOfOid(Number(oid));
-      if (type === undefined || type === "unknown") return "???";
+      if (type === undefined || type === "unknown") return pseudoTypeOfOid(Number(oid))?.displayName ?? "???";
       const [name = "", ...more] = typeInfo(type).displayName.split(/(?= with)/);
       return name + modifierText(type, Number(modifier)) + more.join("");
     },

@@ -84,6 +84,11 @@ export function typeNamed(name: string): BaseType | undefined {
   return Object.hasOwn(ALIASES, name) ? ALIASES[name] : undefined;
 }
 
+/** Like `typeNamed`, but also accepts the name that `format_type` shows. */
+export function typeDisplayedAs(name: string): BaseType | undefined {
+  return typeNamed(name) ?? BASE_TYPES.find((type) => TYPES[type][4] === name);
+}
+
 const OF_OID = new Map<number, SqlType>(
   BASE_TYPES.flatMap((type): [number, SqlType][] => [
     [TYPES[type][0], type],
