@@ -29,12 +29,14 @@ export class StatementProfile {
 
   /** One slow execution proves nothing, because the system may have descheduled the thread. */
   onCompleted(ms: number): void {
-    this.#slowRuns = ms > INLINE_LIMITS.msMax ? this.#slowRuns + 1 : 0;
-    if (this.#slowRuns >= SLOW_RUNS_MAX) this.onTooLong();
-    else this.#backoff = Math.max(0, this.#backoff - 1);
+    const isSlow = ms > INLINE_LIMITS.msMax;
+    this.#slowRuns = isSlow ? this.#slowRuns + 1 : 0;
+    if (!isSlow) this.#backoff = Math.max(0, this.#backoff - 1);
+    else if (this.#slowRuns >= SLOW_RUNS_MAX) this.onTooLong();
   }
 
   onTooLong(): void {
+    this.#slowRuns = 0;
     this.#backoff = Math.min(Math.max(2 * this.#backoff, SKIPS_MIN), SKIPS_MAX);
     this.#skips = this.#backoff;
   }
