@@ -42,6 +42,12 @@ it.each([
   ["USE other RETURN 1", "several graph databases are not supported"],
   ["CALL apoc.periodic.submit('a', 'RETURN 1')", "there are no background jobs"],
   ["CALL apoc.load.jdbc('a', 'b')", "apoc.load.jdbc is not supported"],
+  ["CALL apoc.load.json('file:///a.json') YIELD value RETURN value", "JSON in the client, and pass"],
+  ["CALL apoc.load.jsonArray('file:///a.json')", "pass it as a parameter"],
+  ["CALL apoc.load.jsonParams('file:///a.json', {}, null)", "pass it as a parameter"],
+  ["CALL apoc.load.xml('file:///a.xml')", "pass it as a parameter"],
+  ["CALL apoc.load.csv('file:///a.csv')", "use LOAD CSV"],
+  ["CALL apoc.export.json.all('a.json', {})", "use nornicctl export"],
   ["RETURN apoc.coll.sorrt([])", "did you mean apoc.coll.sort?"],
 ])("explains %s", (text, message) => {
   expect(() => engine.prepare(text)).toThrow(message);

@@ -78,6 +78,16 @@ const REASONS: readonly (readonly [RegExp, string])[] = [
   ],
   [/^apoc\.cypher\.run(many|manyreadonly|schema)$/, "send each statement on its own"],
   [/^apoc\.cypher\.runtimeboxed$/, "set a transaction timeout"],
+  [
+    /^apoc\.(load\.json|import\.json$)/,
+    "read the JSON in the client, and pass it as a parameter: UNWIND $values AS value",
+  ],
+  [/^apoc\.(load|import)\.csv/, "use LOAD CSV, or nornicctl import"],
+  [
+    /^apoc\.(load|import)\./,
+    "read the data in the client, and pass it as a parameter: UNWIND $rows AS row",
+  ],
+  [/^apoc\.export\./, "use nornicctl export, or return the data to the client"],
 ];
 
 /**
