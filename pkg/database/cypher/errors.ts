@@ -80,7 +80,7 @@ export class CypherError extends Error {
   readonly code: string;
   readonly phase: ErrorPhase;
   /** The message without the position. */
-  readonly reason: string;
+  reason: string;
   readonly at: number | undefined;
   position: SourcePosition | undefined;
 
@@ -95,6 +95,13 @@ export class CypherError extends Error {
     this.phase = options.phase ?? "compile time";
     this.reason = message;
     this.at = options.at;
+  }
+
+  /** Appends to the reason which data was being processed. */
+  addContext(context: string): void {
+    const position = this.message.slice(this.reason.length);
+    this.reason = `${this.reason} (${context})`;
+    this.message = this.reason + position;
   }
 
   /** Appends the position and the offending line to the message. Later calls have no effect. */

@@ -7,6 +7,7 @@ import { isEntity } from "../planner/seeks.js";
 import { contains, forEachBackwards, variablesIn } from "../planner/traversal.js";
 import { type BatchedStep, compileSegment } from "./batches/segment.js";
 import type { Compiler, CursorFactory, Evaluate, Live, Test } from "./compiler.js";
+import { csvLoadsByStep, positionSlots, withCsvPosition } from "./csv-position.js";
 import { argument, type Operator, ROW, type Signal } from "./cursor.js";
 import { compileExpression } from "./expressions/expressions.js";
 import { comparedProperties, isCompared, withPackedVectors } from "./expressions/vectors.js";
@@ -192,22 +193,28 @@ function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator):
   });
   const operators: Operator[] = [];
   let segment: BatchedStep[] = [];
+  const csvLoads = csvLoadsByStep(steps);
   forEachBackwards(pipeline, (at, usedLater) => {
     const step = steps[at] as Step;
+    const loads = csvLoads[at] ?? [];
+    const positions = loads.flatMap(positionSlots);
+    const add = (operator: Operator, rowStep?: Step): void => {
+      operators.unshift(loads.reduce((own, load) => withCsvPosition(own, load, rowStep), operator));
+    };
     const boundBefore = (end: number, slots: Iterable<number>): Variable[] =>
       [...new Set(slots)].flatMap((slot) => {
         const first = firsts.get(slot);
         return first !== undefined && first.at < end ? first.variable : [];
       });
     const live: Live = {
-      before: () => boundBefore(at, [...usedLater, ...variablesIn(step).keys()]),
-      after: () => boundBefore(at + 1, usedLater),
+      before: () => boundBefore(at, [...usedLater, ...positions, ...variablesIn(step).keys()]),
+      after: () => boundBefore(at + 1, [...usedLater, ...positions]),
     };
     if (!step.isBatched) {
       const compile = OPERATORS[step.op as keyof OperatorCompilers];
       const own = compile(step as never, c, live);
       const operator: Operator = afterEach ? (input, run) => afterEach(own(input, run), run) : own;
-      operators.unshift(profiled(step, operator));
+      add(profiled(step, operator), step);
       return;
     }
     segment.unshift({ step, before: live.before(), after: live.after() });
@@ -217,7 +224,7 @@ function compilePipeline(pipeline: Pipeline, c: Compiler, afterEach?: Operator):
     const last = steps[end - 1] as Step;
     const consumer = steps.slice(end).find(({ op }) => op !== "projection") ?? pipeline;
     const operator = compileSegment(segment, consumer, c);
-    operators.unshift(last.op === "aggregation" ? profiled(last, operator) : operator);
+    add(last.op === "aggregation" ? profiled(last, operator) : operator);
     segment = [];
   });
   return (run) => operators.reduce((input, operator) => operator(input, run), argument());
