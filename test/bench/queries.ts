@@ -3,8 +3,8 @@
  * embedded graph databases, and compares their results.
  *
  * - `GRAPH_PEERS`: a directory in which `npm install @ladybugdb/core @grafeo-db/js` has run
- * - `BENCH_PEOPLE`: the size of the graph (100000)
- * - `BENCH_SECONDS`: the duration of each statement's measurement (2)
+ * - `BENCH_PEOPLE`: the sizes of the graph, separated by commas (100000)
+ * - `BENCH_SECONDS`: the duration of each statement's measurement, except for lookups (2)
  * - `BENCH_CASES`, `BENCH_ENGINES`: regular expressions that select statements (by name or group)
  *   and engines
  * - `BENCH_COLD=1`: also measures the first execution after a start
@@ -39,7 +39,7 @@ const BASELINE = PREVIOUS_RELEASE;
 /** Benchmarks run from `dist/bench/test/bench`. */
 const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
 const PROGRAM = fileURLToPath(new URL("./support/query-process.js", import.meta.url));
-const PEOPLE = Number(process.env.BENCH_PEOPLE ?? 100_000);
+const SIZES = (process.env.BENCH_PEOPLE ?? "100000").split(",").map(Number);
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 2);
 const TIMEOUT_SECONDS = Number(process.env.BENCH_TIMEOUT_SECONDS ?? 900);
 const COLD = process.env.BENCH_COLD === "1";
@@ -128,17 +128,15 @@ function verify([own, ...others]: readonly EngineResult[]): void {
   }
 }
 
-export async function run(): Promise<void> {
-  if (!Number.isInteger(PEOPLE) || PEOPLE < PEOPLE_MIN)
-    throw new Error(`BENCH_PEOPLE must be an integer of at least ${PEOPLE_MIN}`);
+async function runSize(people: number): Promise<void> {
   const statements = STATEMENTS.filter(({ name, group }) => CASES.test(name) || CASES.test(group));
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   try {
     const results = (await selectEngines()).map((engine) => {
       const isCurrent = VARIANTS.some(({ name }) => name === engine.name);
-      const store = `${isCurrent ? "this-build" : engine.name}-${PEOPLE}`;
+      const store = `${isCurrent ? "this-build" : engine.name}-${people}`;
       const dataDir = path.resolve(process.env.BENCH_KEEP ?? directory, store);
-      const job = { engine, dataDir, people: PEOPLE, seconds: SECONDS, statements };
+      const job = { engine, dataDir, people, seconds: SECONDS, statements };
       const result = runEngine(job);
       const hasColdRuns = COLD && (engine.name === CURRENT || engine.name === BASELINE);
       return hasColdRuns
@@ -146,20 +144,28 @@ export async function run(): Promise<void> {
         : result;
     });
     print([
-      `\nQueries: ${PEOPLE} people, ${relationshipCount(PEOPLE)} relationships; time per statement in ms`,
+      `\nQueries: ${people} people, ${relationshipCount(people)} relationships; time per statement in ms`,
       "Grafeo runs in memory, the others on disk. * marks a result that differs from the first column's.",
       "\nFirst execution, after the statements above it",
       ...resultTable(results, statements, "firstMs"),
       "\nMedian of the repeated executions",
       ...resultTable(results, statements, "value"),
+      "\nMean CPU time of the repeated executions",
+      ...resultTable(results, statements, "cpuMs"),
       ...results.flatMap((result) => problemsOf(result, results[0] ?? result)),
     ]);
     verify(results);
     saveResults(
-      `queries-${PEOPLE}`,
+      `queries-${people}`,
       results.flatMap((result) => figuresOf(result, statements)),
     );
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
+}
+
+export async function run(): Promise<void> {
+  if (!SIZES.every((people) => Number.isInteger(people) && people >= PEOPLE_MIN))
+    throw new Error(`BENCH_PEOPLE must list integers of at least ${PEOPLE_MIN}`);
+  for (const people of SIZES) await runSize(people);
 }

@@ -295,7 +295,6 @@ function queries(read: ReadSaved): string {
   const pair = (saved: Saved, row: string, field = "value"): number[] =>
     ["this build", "ladybug"].map((engine) => saved.figure(`${engine}, ${row}`, field));
   const groups = {
-    short: "lookups",
     traversal: "traversals",
     scan: "whole-graph scans",
     mixed: "mixed shapes",

@@ -9,6 +9,8 @@ type Query = (text: string, parameters?: Row) => Promise<readonly Row[]>;
 export interface Engine {
   readonly query: Query;
   load(graph: SocialGraph): Promise<void>;
+  /** Waits for the background work of the load, such as its checkpoint. */
+  settle(): Promise<unknown>;
   close(): Promise<unknown>;
 }
 
@@ -78,7 +80,7 @@ async function openLibrary(
 ): Promise<Engine> {
   const settings =
     cacheBytes === undefined ? {} : { env: { NORNICDB_READ_CACHE_BYTES: String(cacheBytes) } };
-  const database = await openGraph({ dataDir, ...settings });
+  let database = await openGraph({ dataDir, ...settings });
   const query: Query = async (text, parameters) => (await database.query(text, parameters)).records;
   const connect = (type: string, label: string): string =>
     `MATCH (a:Person {id: r.source}), (b:${label} {id: r.target})
@@ -90,7 +92,11 @@ async function openLibrary(
     await inBatches(query, connect("KNOWS", "Person"), graph.knows);
     await inBatches(query, connect("LIVES_IN", "City"), graph.livesIn);
   };
-  return { query, load, close: () => database.close() };
+  const settle = async (): Promise<void> => {
+    await database.close();
+    database = await openGraph({ dataDir, ...settings });
+  };
+  return { query, load, settle, close: () => database.close() };
 }
 
 interface Ladybug {
@@ -135,7 +141,8 @@ function openLadybug({ Database, Connection }: Ladybug, dataDir: string): Engine
     await copy("KNOWS", knows);
     await copy("LIVES_IN", livesIn);
   };
-  return { query, load, close: () => query("CHECKPOINT") };
+  const checkpoint = () => query("CHECKPOINT");
+  return { query, load, settle: checkpoint, close: checkpoint };
 }
 
 interface Grafeo {
@@ -161,5 +168,5 @@ function openGrafeo({ GrafeoDB }: Grafeo): Engine {
       database.createEdge(source, graph.people.length + target, "LIVES_IN", { since });
     await query("CREATE INDEX FOR (p:Person) ON (p.id)");
   };
-  return { query, load, close: async () => database.close() };
+  return { query, load, settle: async () => {}, close: async () => database.close() };
 }

@@ -21,6 +21,8 @@ export interface Measurement {
   /** For a statement, the median of its repeated executions. */
   readonly value?: number;
   readonly firstMs?: number;
+  /** The mean CPU time of the process in the repeated executions. */
+  readonly cpuMs?: number;
   /** The results of the first executions. */
   readonly answers?: readonly string[];
   readonly error?: string;
@@ -29,6 +31,11 @@ export interface Measurement {
 const ANSWERS_MAX = 20;
 /** The first execution builds the read cache, so it is reported apart from these. */
 const REPEATS_MIN = 3;
+/**
+ * Lookups are counted instead of timed. Their first executions cost two to three times as much as
+ * later ones, so the median of a fixed time would depend on how many executions fit in it.
+ */
+const LOOKUPS = { discarded: 2_000, measured: 1_000 };
 const MIB = 2 ** 20;
 
 function report(measurement: Measurement): void {
@@ -52,9 +59,13 @@ async function measure(engine: Engine, statement: Statement, job: Job): Promise<
   const random = seededRandom(12_345);
   const timesMs: number[] = [];
   const answers: string[] = [];
-  const executionsMin = job.seconds > 0 ? 1 + REPEATS_MIN : 1;
+  const isCounted = statement.group === "short";
+  const { discarded, measured } = isCounted ? LOOKUPS : { discarded: 1, measured: REPEATS_MIN };
+  const executionsMin = job.seconds > 0 ? discarded + measured : 1;
   let endMs = 0;
-  while (timesMs.length < executionsMin || performance.now() < endMs) {
+  let cpuBefore = process.cpuUsage();
+  while (timesMs.length < executionsMin || (!isCounted && performance.now() < endMs)) {
+    if (timesMs.length === discarded) cpuBefore = process.cpuUsage();
     const parameters = Object.fromEntries(
       names.map((name) => [name, Math.floor(random() * job.people)]),
     );
@@ -66,10 +77,13 @@ async function measure(engine: Engine, statement: Statement, job: Job): Promise<
     if (timesMs.length === 1) endMs = performance.now() + job.seconds * 1000;
     if (answers.length < ANSWERS_MAX) answers.push(canonical(rows, text.includes("ORDER BY")));
   }
+  const { user, system } = process.cpuUsage(cpuBefore);
+  const repeated = timesMs.slice(discarded);
   return {
     name: statement.name,
     firstMs: timesMs[0] as number,
-    value: median(timesMs.slice(1)),
+    value: median(repeated),
+    cpuMs: (user + system) / 1000 / repeated.length,
     answers,
   };
 }
@@ -84,7 +98,9 @@ async function load(engine: Engine, people: number): Promise<Measurement> {
   const graph = generateGraph(people);
   const startMs = performance.now();
   await engine.load(graph);
-  return { name: "load, s", value: (performance.now() - startMs) / 1000 };
+  const value = (performance.now() - startMs) / 1000;
+  await engine.settle();
+  return { name: "load, s", value };
 }
 
 /** They change cached nodes and adjacency lists, but no result. */

@@ -9,6 +9,8 @@ export interface EngineResult {
   readonly failure: string | undefined;
 }
 
+type Field = "firstMs" | "value" | "cpuMs";
+
 const NAME_WIDTH = 28;
 const COLUMN_WIDTH = 12;
 const EXCERPT_LENGTH = 160;
@@ -47,7 +49,7 @@ function geometricMean(values: readonly number[]): number {
   return Math.exp(values.reduce((sum, value) => sum + Math.log(value), 0) / values.length);
 }
 
-/** The geometric means of each group, and the totals such as the size on disk. */
+/** The geometric means of each group, each statement, and the totals such as the size on disk. */
 export function figuresOf(
   { engine, measurements }: EngineResult,
   statements: readonly Statement[],
@@ -56,15 +58,15 @@ export function figuresOf(
     const own = statements
       .filter((one) => one.group === group)
       .map(({ name }) => measurements.get(name));
-    const mean = (field: "firstMs" | "value") =>
+    const mean = (field: Field) =>
       geometricMean(own.map((one) => one?.[field] ?? Number.NaN));
-    return { name: group, firstMs: mean("firstMs"), value: mean("value") };
+    return { name: group, firstMs: mean("firstMs"), value: mean("value"), cpuMs: mean("cpuMs") };
   });
-  const totals = [...measurements.values()].filter(({ firstMs }) => firstMs === undefined);
-  return [...groups, ...totals].map(({ name, firstMs, value }) => ({
+  return [...groups, ...measurements.values()].map(({ name, firstMs, value, cpuMs }) => ({
     name: `${engine}, ${name}`,
     firstMs,
     value,
+    cpuMs,
   }));
 }
 
@@ -72,7 +74,7 @@ export function figuresOf(
 export function resultTable(
   results: readonly EngineResult[],
   statements: readonly Statement[],
-  field: "firstMs" | "value",
+  field: Field,
 ): string[] {
   const row = (title: string, names: readonly string[]): string => {
     const cells = results.map((result) => {
@@ -92,7 +94,7 @@ export function resultTable(
     lines.push(row(`${group}, geometric mean`, names));
     lines.push(...names.map((name) => row(`  ${name}`, [name])));
   }
-  if (field === "firstMs") return lines;
+  if (field !== "value") return lines;
   const totals = new Set(results.flatMap(({ measurements }) => [...measurements.keys()]));
   for (const { name } of statements) totals.delete(name);
   return [...lines, ...[...totals].map((name) => row(name, [name]))];
