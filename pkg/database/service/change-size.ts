@@ -51,6 +51,7 @@ export async function checkChangeSize(
 /**
  * Refuses a command whose stored entities the writer could not hold within the memory budget. The
  * writer applies one command at a time, so nothing is reserved.
+ * @returns the memory of those entities
  * @throws ReplicationError `TOO_LARGE`
  */
 export async function checkChangeMemory(
@@ -58,7 +59,7 @@ export async function checkChangeMemory(
   storage: Pick<ServiceStorage, "storedBytes">,
   timers: Timers,
   memory: RequestMemory,
-): Promise<void> {
+): Promise<number> {
   let needed = 0;
   for (const [keyOf, copies] of [
     [changedKey, COPIES_OF_CHANGED],
@@ -72,6 +73,7 @@ export async function checkChangeMemory(
     }
   }
   if (needed > MEMORY_LIMITS.mediumBytes) await memory.makeRoom(needed);
+  return needed;
 }
 
 /** Yields the stored size of the entities so far, after each batch of keys. */
@@ -81,10 +83,20 @@ async function* runningTotals(
   timers: Timers,
 ): AsyncGenerator<number> {
   let bytes = 0;
+  for await (const slice of inSlices(keys, timers)) {
+    bytes += (await storage.storedBytes?.(slice, NO_POSITION)) ?? 0;
+    yield bytes;
+  }
+}
+
+/** Yields the keys in batches, with a turn of the event loop between them. */
+export async function* inSlices(
+  keys: readonly string[],
+  timers: Timers,
+): AsyncGenerator<readonly string[]> {
   for (let at = 0; at < keys.length; at += BATCH_SIZE) {
     if (at > 0) await new Promise<void>((resolve) => timers.soon(resolve));
-    bytes += (await storage.storedBytes?.(keys.slice(at, at + BATCH_SIZE), NO_POSITION)) ?? 0;
-    yield bytes;
+    yield keys.slice(at, at + BATCH_SIZE);
   }
 }
 

@@ -3,7 +3,7 @@ import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-servi
 import type { Principal } from "../../admin/auth/principal.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
-import { executionBytes } from "../../admin/memory/request-memory.js";
+import { executionBytes, type RequestMemory } from "../../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
@@ -47,6 +47,7 @@ import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
 import { FormatLevels } from "./format-levels.js";
 import { normalizeOperations } from "./normalize-operations.js";
+import { checkRegionMemory, countChanges, detaches } from "./region-memory.js";
 import { toRequestId } from "./request-id.js";
 import type {
   AdminActions,
@@ -79,6 +80,8 @@ export interface ServiceDeps extends AdminServiceDeps {
 
 type GraphCommand = Command & Partial<Pick<CreationBatch, "listBytes">>;
 
+const listBytesOf = ({ listBytes, data }: GraphCommand): number => listBytes ?? data.byteLength;
+
 /** Creates the service of one node. It does not take ownership of its dependencies. */
 export function createService(deps: ServiceDeps): Service & Pick<NodeAdminService, "observeWrite"> {
   return new NodeService(deps);
@@ -94,6 +97,8 @@ class NodeService extends NodeAdminService implements Service {
   readonly #adminActions: AdminActions;
   readonly #levels: FormatLevels;
   readonly #readLevel: ReadLevel;
+  /** Undefined unless this is an active-active region with a memory budget. */
+  readonly #regionMemory: RequestMemory | undefined;
 
   constructor(deps: ServiceDeps) {
     const { storage, replicator, timers, metrics } = deps;
@@ -107,6 +112,7 @@ class NodeService extends NodeAdminService implements Service {
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
     this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
+    this.#regionMemory = hasConflicts(storage) ? this.memory : undefined;
     this.#levels = new FormatLevels(deps);
     deps.transactions?.registry.onSignal(auditSignals(this.audit));
   }
@@ -125,7 +131,13 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt> {
-    return this.#measureWrite(() => this.#replicate(batch, options, options.claim));
+    return this.#measureWrite(async () => {
+      const { length: entities, fields, listBytes } = batch;
+      const memory = this.#regionMemory;
+      if (memory !== undefined)
+        await checkRegionMemory({ entities, storedEntities: 0, fields }, listBytes, 0, memory);
+      return this.#replicate(batch, options, options.claim);
+    });
   }
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
@@ -281,8 +293,9 @@ class NodeService extends NodeAdminService implements Service {
     const { operations: valid, level } = inspectOperations(plain);
     const requestId = toRequestId(options.requestId);
     // Fast path: one operation that every format level supports needs no asynchronous check.
+    const isSingle = valid.length === 1 && !(this.#regionMemory && valid.some(detaches));
     const isSimple =
-      level <= LEVEL_FIRST && valid.length === 1 && !options.omitsResults && !mayHaveFloats(valid);
+      level <= LEVEL_FIRST && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
       ? withId(encodeValidated(valid, formOf(options)), requestId)
       : this.#prepare(plain, { operations: valid, level }, requestId, options);
@@ -306,8 +319,22 @@ class NodeService extends NodeAdminService implements Service {
     if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options);
     const { storage, timers } = this.#deps;
     await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
-    if (this.memory !== undefined && valid.length > 1)
-      await checkChangeMemory(valid, storage, timers, this.memory);
+    const isSeveral = valid.length > 1;
+    const storedBytes =
+      this.memory && isSeveral ? await checkChangeMemory(valid, storage, timers, this.memory) : 0;
+    const command = await this.#encode(valid, requestId, options);
+    if (this.#regionMemory && (isSeveral || valid.some(detaches))) {
+      const counts = await countChanges(valid, storage, timers);
+      await checkRegionMemory(counts, listBytesOf(command), storedBytes, this.#regionMemory);
+    }
+    return command;
+  }
+
+  async #encode(
+    valid: readonly Operation[],
+    requestId: Command["requestId"],
+    options: WriteOptions,
+  ): Promise<GraphCommand> {
     const form = formOf(options);
     const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
     const toBatch = async (): Promise<CreationBatch | undefined> =>
@@ -355,7 +382,7 @@ class NodeService extends NodeAdminService implements Service {
     const { durability, signal, term } = options;
     let { timeoutMs } = options;
     this.#checkTimeout(timeoutMs);
-    const bytes = command.listBytes ?? command.data.byteLength;
+    const bytes = listBytesOf(command);
     // Waiting or retrying would not make room for such a creation batch.
     if (bytes > STORAGE_LIMITS.commandBytesMax) this.memory?.checkFits(executionBytes({ bytes }));
     this.admission.enter(bytes);

@@ -18,6 +18,12 @@ export type ServiceStorage = GraphReader &
     digestsOfSnapshot?(read: Int32Array): Promise<readonly [recomputed: Digest, stored: Digest]>;
     /** Total bytes of the properties of the entities with these keys, such as `n:ID`. */
     storedBytes?(keys: readonly string[], atLeast: Position): Promise<number>;
+    /** Counts the entities with these keys, the edges of the nodes `withEdges`, and their properties. */
+    storedCounts?(
+      keys: readonly string[],
+      withEdges: readonly string[],
+      atLeast: Position,
+    ): Promise<Readonly<Record<"entities" | "edges" | "properties", number>>>;
     /** Looks a request id up in the idempotency cache. */
     findRequest?(requestId: string): Promise<CachedRequest | undefined>;
     /** All users, sorted by name. */

@@ -33,6 +33,8 @@ export interface CreationBatch {
   readonly data: Uint8Array;
   /** The number of entities. */
   readonly length: number;
+  /** The number of their labels and properties. */
+  readonly fields: number;
   /** An upper bound of the size of the same operations as a list. Memory limits apply to it. */
   readonly listBytes: number;
 }
@@ -73,15 +75,20 @@ export function encodeCreations(operations: readonly Operation[]): CreationBatch
 export function encodeCreationRows({ shapes, values }: CreationRows): CreationBatch | undefined {
   const data = Buffer.from(JSON.stringify({ ops: { shapes, values } }));
   const shapeBytes = shapes.map((shape) => Buffer.byteLength(JSON.stringify(shape)));
+  const shapeFields = shapes.map(
+    (shape) => shape.keys.length + (shape.labels?.length ?? 0),
+  );
   let listBytes = data.length;
   let length = 0;
+  let fields = 0;
   for (let at = 0; at < values.length; at += widthOf(shapes[values[at] as number]!)) {
     listBytes += OPERATION_BYTES + shapeBytes[values[at] as number]!;
     length += 1;
+    fields += shapeFields[values[at] as number]!;
   }
   if (data.length > STORAGE_LIMITS.commandBytesMax || listBytes > CREATION_LIST_BYTES_MAX)
     return undefined;
-  return { type: CommandType.batchWrite, data, length, listBytes };
+  return { type: CommandType.batchWrite, data, length, fields, listBytes };
 }
 
 interface NumberedShape {

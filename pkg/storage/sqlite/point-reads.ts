@@ -23,6 +23,14 @@ export abstract class PointReads extends OfflineWrites {
     return this.withReader(atLeast, (reader) => reader.storedBytes(keys));
   }
 
+  storedCounts(
+    keys: readonly string[],
+    withEdges: readonly string[],
+    atLeast: Position,
+  ): Promise<ReturnType<SqliteReader["storedCounts"]>> {
+    return this.withReader(atLeast, (reader) => reader.storedCounts(keys, withEdges));
+  }
+
   counts(atLeast: Position): Promise<GraphCounts> {
     return this.withReader(atLeast, (reader) => reader.counts());
   }

@@ -24,6 +24,7 @@ import { needsFullScan, remainingIds, selectNodes } from "../../graph/select-nod
 import { isDefinition } from "../../index/definitions.js";
 import { guardRead } from "../../integrity/corruption.js";
 import { sumContent } from "../../integrity/digest-sums.js";
+import { STORAGE_LIMITS } from "../../limits.js";
 import type { RowRecord } from "../../tables/row.js";
 import { decodeUser, USER_KEYSPACE } from "../../users/user.js";
 import { readChanges } from "../applied-rows.js";
@@ -44,6 +45,13 @@ const nodeColumns = (charsMax?: number): string =>
   `id, labels, ${propertiesUpTo(charsMax)}, version, hash`;
 const edgeColumns = (charsMax?: number): string =>
   `id, from_id AS "from", to_id AS "to", type, ${propertiesUpTo(charsMax)}, version, hash`;
+
+/** The number of properties of a row; 0 if they are corrupt, or packed because they hold a vector. */
+const PROPERTY_COUNT =
+  "iif(typeof(properties) = 'text' AND json_valid(properties), (SELECT count(*) FROM json_each(properties)), 0)";
+/** The edges of a node, as far as one operation may delete them. */
+const INCIDENT_EDGES = `(SELECT edges.properties FROM nodes JOIN edges 
+  ON source = nodes.key OR target = nodes.key WHERE nodes.id = @id LIMIT ${STORAGE_LIMITS.detachEdgesMax})`;
 
 const USERS = keyspaceTable(USER_KEYSPACE);
 const NO_USERS: readonly User[] = [];
@@ -149,6 +157,24 @@ export class SqliteReader {
       bytes += (this.#prepared(sql).pluck().get(key.slice(2)) as number | undefined) ?? 0;
     }
     return bytes;
+  }
+
+  /** Counts the entities with these keys, the edges of the nodes `withEdges`, and their properties. */
+  storedCounts(
+    keys: readonly string[],
+    withEdges: readonly string[],
+  ): Readonly<Record<"entities" | "edges" | "properties", number>> {
+    const counts = { entities: 0, edges: 0, properties: 0 };
+    const add = (kind: "entities" | "edges", rows: string, key: string): void => {
+      const sql = `SELECT count(*) AS count, total(${PROPERTY_COUNT}) AS properties FROM ${rows}`;
+      const found = this.#prepared(sql).get({ id: key.slice(2) }) as Record<"count" | "properties", number>;
+      counts[kind] += found.count;
+      counts.properties += found.properties;
+    };
+    for (const key of keys)
+      add("entities", `${key.startsWith("n:") ? "nodes" : "edges"} WHERE id = @id`, key);
+    for (const key of withEdges) add("edges", INCIDENT_EDGES, key);
+    return counts;
   }
 
   counts(): GraphCounts {
