@@ -42,7 +42,10 @@ it.each([
   ["USE other RETURN 1", "several graph databases are not supported"],
   ["CALL apoc.periodic.submit('a', 'RETURN 1')", "there are no background jobs"],
   ["CALL apoc.load.jdbc('a', 'b')", "apoc.load.jdbc is not supported"],
-  ["CALL apoc.load.json('file:///a.json') YIELD value RETURN value", "JSON in the client, and pass"],
+  [
+    "CALL apoc.load.json('file:///a.json') YIELD value RETURN value",
+    "JSON in the client, and pass",
+  ],
   ["CALL apoc.load.jsonArray('file:///a.json')", "pass it as a parameter"],
   ["CALL apoc.load.jsonParams('file:///a.json', {}, null)", "pass it as a parameter"],
   ["CALL apoc.load.xml('file:///a.xml')", "pass it as a parameter"],

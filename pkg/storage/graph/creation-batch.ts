@@ -75,9 +75,7 @@ export function encodeCreations(operations: readonly Operation[]): CreationBatch
 export function encodeCreationRows({ shapes, values }: CreationRows): CreationBatch | undefined {
   const data = Buffer.from(JSON.stringify({ ops: { shapes, values } }));
   const shapeBytes = shapes.map((shape) => Buffer.byteLength(JSON.stringify(shape)));
-  const shapeFields = shapes.map(
-    (shape) => shape.keys.length + (shape.labels?.length ?? 0),
-  );
+  const shapeFields = shapes.map((shape) => shape.keys.length + (shape.labels?.length ?? 0));
   let listBytes = data.length;
   let length = 0;
   let fields = 0;

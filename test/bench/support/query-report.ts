@@ -58,8 +58,7 @@ export function figuresOf(
     const own = statements
       .filter((one) => one.group === group)
       .map(({ name }) => measurements.get(name));
-    const mean = (field: Field) =>
-      geometricMean(own.map((one) => one?.[field] ?? Number.NaN));
+    const mean = (field: Field) => geometricMean(own.map((one) => one?.[field] ?? Number.NaN));
     return { name: group, firstMs: mean("firstMs"), value: mean("value"), cpuMs: mean("cpuMs") };
   });
   return [...groups, ...measurements.values()].map(({ name, firstMs, value, cpuMs }) => ({

@@ -1,7 +1,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
 import { testDirectory } from "../../harness/access.js";
-import { connectBolt, QUERY_LISTENERS, queryPortsOf, runCypher } from "../../harness/query-clients.js";
+import {
+  connectBolt,
+  QUERY_LISTENERS,
+  queryPortsOf,
+  runCypher,
+} from "../../harness/query-clients.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { repetition } from "../../support/lane-sampling.js";
 
@@ -38,7 +43,11 @@ it("a region refuses a write whose history exceeds its budget, and accepts it in
   const create = "CREATE (hub)-[:R $wide]->(hub)";
   await expect(run("UNWIND range(1, 40000) AS i CREATE (:N)")).rejects.toThrow(REFUSAL);
   await expect(run(`${rows} ${create}`, { wide })).rejects.toThrow(REFUSAL);
-  const commands = Array.from({ length: 600 }, (_, at) => ({ op: "put_node", id: `n${at}`, properties: wide }));
+  const commands = Array.from({ length: 600 }, (_, at) => ({
+    op: "put_node",
+    id: `n${at}`,
+    properties: wide,
+  }));
   await expectRefused("/commands", "POST", { commands });
   expect(await run(COUNTS)).toEqual([[1, 0]]);
 

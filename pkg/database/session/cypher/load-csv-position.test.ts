@@ -11,7 +11,10 @@ beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "csv-position-"));
   writeFileSync(join(folder, "a.csv"), 'name\nAda\n\n"B\no"\nCy\n');
   writeFileSync(join(folder, "b.csv"), "x\n");
-  const dates = Array.from({ length: 300 }, (_, k) => `${k},${k === 3 ? "15/03/2024" : "2024-03-15"}`);
+  const dates = Array.from(
+    { length: 300 },
+    (_, k) => `${k},${k === 3 ? "15/03/2024" : "2024-03-15"}`,
+  );
   writeFileSync(join(folder, "dates.csv"), `k,d\n${dates.join("\n")}\n`);
   writeFileSync(join(folder, "valid.csv"), "k,d\n1,2024-03-15\n");
   fixture = await openQueryFixture({ importDir: folder });

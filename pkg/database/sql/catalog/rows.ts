@@ -4,7 +4,14 @@ import { FIRST_FUNCTION_OID, FUNCTION_NAMES } from "../functions/signatures.js";
 import { type TableColumn, type TableIndex, unqualifiedName } from "../tables/definition.js";
 import { typeModifier } from "../types/modifiers.js";
 import { PSEUDO_TYPES } from "../types/pseudo-types.js";
-import { BASE_TYPES, elementOf, isArray, type SqlType, type TypeInfo, typeInfo } from "../types/types.js";
+import {
+  BASE_TYPES,
+  elementOf,
+  isArray,
+  type SqlType,
+  type TypeInfo,
+  typeInfo,
+} from "../types/types.js";
 import { defaultText, viewText } from "./deparse.js";
 import { dependencies, extensions, viewRules } from "./dependencies.js";
 import {
@@ -180,7 +187,11 @@ function* types(): Iterable<Row> {
   for (const type of PSEUDO_TYPES) yield typeRow(type.name, type, type.elementOid);
 }
 
-function typeRow(name: string, { oid, arrayOid, size, category }: TypeInfo, elementOid: number): Row {
+function typeRow(
+  name: string,
+  { oid, arrayOid, size, category }: TypeInfo,
+  elementOid: number,
+): Row {
   return {
     oid,
     typname: name,

@@ -21,7 +21,8 @@ const ENCODING_NAMES = `SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 
 
 /** Built-in objects are in `pg_catalog`, so those that exist are visible. */
 const BUILT_IN_LOOKUPS: Readonly<Record<string, SqlFunction>> = {
-  pg_type_is_visible: (oid: bigint) => (oid !== 0n && (typeOfOid(Number(oid)) ?? pseudoTypeOfOid(Number(oid))) !== undefined) || null,
+  pg_type_is_visible: (oid: bigint) =>
+    (oid !== 0n && (typeOfOid(Number(oid)) ?? pseudoTypeOfOid(Number(oid))) !== undefined) || null,
   pg_function_is_visible: (oid: bigint) => describeFunction(Number(oid)) !== undefined || null,
   pg_collation_is_visible: (oid: bigint) =>
     Object.values<number>(COLLATION_OIDS).includes(Number(oid)) || null,
@@ -89,7 +90,8 @@ function catalogFunctions(context: FunctionContext): Readonly<Record<string, Sql
     format_type: (oid: bigint, modifier: bigint) => {
       if (oid === 0n) return "-";
       const type = typeOfOid(Number(oid));
-      if (type === undefined || type === "unknown") return pseudoTypeOfOid(Number(oid))?.displayName ?? "???";
+      if (type === undefined || type === "unknown")
+        return pseudoTypeOfOid(Number(oid))?.displayName ?? "???";
       const [name = "", ...more] = typeInfo(type).displayName.split(/(?= with)/);
       return name + modifierText(type, Number(modifier)) + more.join("");
     },

@@ -167,7 +167,10 @@ export class SqliteReader {
     const counts = { entities: 0, edges: 0, properties: 0 };
     const add = (kind: "entities" | "edges", rows: string, key: string): void => {
       const sql = `SELECT count(*) AS count, total(${PROPERTY_COUNT}) AS properties FROM ${rows}`;
-      const found = this.#prepared(sql).get({ id: key.slice(2) }) as Record<"count" | "properties", number>;
+      const found = this.#prepared(sql).get({ id: key.slice(2) }) as Record<
+        "count" | "properties",
+        number
+      >;
       counts[kind] += found.count;
       counts.properties += found.properties;
     };
