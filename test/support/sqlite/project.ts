@@ -28,7 +28,7 @@ export function project(files: Record<string, string>, row?: string) {
     fs.symlinkSync(path.join(ROOT, "node_modules", name), at(`node_modules/${name}`));
   for (const [name, text] of Object.entries(files)) fs.writeFileSync(at(name), text);
   if (row) new Database(at("app.db")).exec(`CREATE TABLE t AS SELECT '${row}' AS v`).close();
-  const start = (settings = {}, args = [...PRELOAD, Object.keys(files)[0]]) => {
+  const start = (settings = {}, args = [...PRELOAD, Object.keys(files)[0] as string]) => {
     const env = { ...process.env, NORNICDB_SQLITE_FILE: "./app.db", ...settings };
     const child = spawn(process.execPath, args, { cwd, env });
     const output = { out: "", err: "" };
@@ -44,7 +44,10 @@ export function project(files: Record<string, string>, row?: string) {
     };
     onTestFinished(async () => void (await stop()));
     const prints = async (text: string) => {
-      await until(text, () => child.exitCode !== null || (output.out + output.err).includes(text));
+      await until(
+        text,
+        async () => child.exitCode !== null || (output.out + output.err).includes(text),
+      );
       expect(output.out + output.err).toContain(text);
     };
     const signal = (name: NodeJS.Signals) => child.kill(name);
