@@ -15,7 +15,8 @@ import type { StreamRequest } from "./requests.js";
  * The pragmas that change results, which are all off by default. `foreign_keys` has a guard of its
  * own, and the loss of `defer_foreign_keys` can only make a statement fail.
  */
-const PRAGMAS = /^(legacy_alter_table|recursive_triggers|ignore_check_constraints|query_only)$/;
+const PRAGMAS =
+  /^(legacy_alter_table|recursive_triggers|ignore_check_constraints|query_only|writable_schema)$/;
 /** Other texts need not be parsed. */
 const MAY_SET_STATE = /begin|savepoint|pragma/i;
 const MAY_BE_CONTROL = /^\s*(?:[-/;]|begin|commit|end|rollback|savepoint|release|pragma)/i;

@@ -1,6 +1,7 @@
 /**
- * The format of log entries. The data of a command is a random seed, the sender's SQLite version in
- * four bytes, and the body as JSON. A chunk of an adopted or imported file follows after a newline.
+ * The format of log entries. The data of a command is a random seed, the caller's time zone in one
+ * byte, the sender's SQLite version in three, and the body as JSON. A chunk of an adopted or imported
+ * file follows after a newline.
  */
 
 import { crc32 } from "node:zlib";
@@ -16,6 +17,7 @@ import {
   type Execution,
   type Step,
 } from "./execution.js";
+import type { TimeZone } from "./time-zone.js";
 import { narrow, parse, type Row, type SqlParams, type SqlValue, stringify } from "./values.js";
 
 export const SQLITE_COMMAND = 129;
@@ -94,6 +96,14 @@ export function narrowed([changes, rowid, columns = [], rows = []]: PackedResult
 export function commandHeader(seed: Uint8Array, sqliteVersion: string): Buffer {
   const version = sqliteVersion.split(".").slice(0, 3).map(Number);
   return Buffer.from([...seed, 0, ...version]);
+}
+
+export function callerZone(data: Buffer): TimeZone {
+  return data[SEED_BYTES] as TimeZone;
+}
+
+export function setCallerZone(data: Buffer, zone: TimeZone): void {
+  data[SEED_BYTES] = zone;
 }
 
 export function senderVersion(data: Buffer): string {

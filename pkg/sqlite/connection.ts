@@ -33,6 +33,16 @@ export function withConnection<T>(file: string, use: (connection: Connection) =>
   }
 }
 
+/** Lets `use` compile and run statements that write `sqlite_schema`. */
+export function withWritableSchema<T>(connection: Connection, use: () => T): T {
+  connection.unsafeMode(true).exec("PRAGMA writable_schema = ON");
+  try {
+    return use();
+  } finally {
+    connection.exec("PRAGMA writable_schema = OFF").unsafeMode(false);
+  }
+}
+
 export function selectAll<T>(connection: Connection, sql: string, ...params: unknown[]): T[] {
   return connection.prepare(sql).all(params) as T[];
 }

@@ -246,8 +246,6 @@ it.each([
   ["CREATE VIRTUAL TABLE f USING fts5 (name, content = 'dbstat')", "dbstat"],
   ["DELETE FROM sqlite_stat1", "sqlite_stat1"],
   ["DELETE FROM '_NORNIC_state'", "reserved"],
-  ["CREATE TABLE t (a DEFAULT (date('now', 'localtime')))", "localtime"],
-  ["UPDATE t SET a = datetime('now', 'localtime')", "store UTC"],
   ["ALTER TABLE t ALTER COLUMN a TO a text NOT NULL", "rebuild the table"],
   ['ALTER TABLE main.`t` ALTER "a" TO "a" integer', "rebuild the table"],
   ["UPDATE t SET a = total_changes ()", "total_changes()"],
@@ -268,8 +266,8 @@ it.each(["VACUUM", "PRAGMA optimize", "PRAGMA incremental_vacuum", "VALUES ('dbs
 
 it("does not mistake data or names for what it rejects", () => {
   expect(
-    classifyWrite("INSERT INTO temp (date) VALUES ('localtime'), ('; BEGIN') -- ;x").kind,
-  ).toBe("dml");
+    classifyWrite("INSERT INTO temp (date) VALUES ('localtime'), ('; BEGIN') -- ;x"),
+  ).toMatchObject({ kind: "dml", usesLocalTime: false });
   expect(classifyWrite("CREATE TABLE temp AS SELECT temp.a FROM t AS temp;;").kind).toBe("ddl");
   expect(classify("WITH a(b) AS (SELECT 1), c AS (SELECT 2) DELETE FROM t").isReadOnly).toBe(false);
   expect(classify("WITH replace AS (SELECT 1) SELECT replace(1, 2, 3)").isReadOnly).toBe(true);

@@ -24,6 +24,7 @@ export const FLAG_DEFAULTS = {
   legacy_alter_table: false,
   recursive_triggers: false,
   ignore_check_constraints: false,
+  writable_schema: false,
 } as const;
 
 export type Flag = keyof typeof FLAG_DEFAULTS;

@@ -5,11 +5,18 @@ import type { Replicator } from "../replication/index.js";
 import type { WriteRouting } from "../replication/write-routing.js";
 import { KEY_REUSED } from "../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../state-machine/replicated-state-machine.js";
-import { type CommandBody, commandChecksum, encodeCommand, SQLITE_COMMAND } from "./command.js";
+import {
+  type CommandBody,
+  commandChecksum,
+  encodeCommand,
+  SQLITE_COMMAND,
+  setCallerZone,
+} from "./command.js";
 import { fromRejection } from "./errors.js";
 import { DISPLACED } from "./execution.js";
 import type { WriteClaim } from "./gate/protocol.js";
 import { SQLITE_LIMITS } from "./limits.js";
+import { ownTimeZone } from "./time-zone.js";
 import type { WriteReceipt } from "./types.js";
 import { parse } from "./values.js";
 
@@ -41,8 +48,9 @@ export class Sender {
     return `${this.#idPrefix}${this.#ids}`;
   }
 
-  encode(body: CommandBody, chunk?: Uint8Array): Buffer {
+  encode(body: CommandBody, chunk?: Uint8Array, zone = ownTimeZone()): Buffer {
     const data = encodeCommand(this.#header, body, chunk);
+    setCallerZone(data, zone);
     if (data.length <= COMMAND_DATA_BYTES_MAX) return data;
     throw new ReplicationError(
       "TOO_LARGE",

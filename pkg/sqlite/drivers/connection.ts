@@ -1,8 +1,10 @@
-import type { ColumnDefinition, Statement } from "../connection.js";
+import { type ColumnDefinition, type Statement, withWritableSchema } from "../connection.js";
+import { SqliteError } from "../errors.js";
 import { unwrap } from "../remote/protocol.js";
 import type { ConnectionResult } from "../session/types.js";
 import { bindValues } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
+import { ownTimeZone } from "../time-zone.js";
 import type { SqlParam } from "../values.js";
 import { vacuumInto } from "./copies.js";
 import { LocalReader } from "./local-reader.js";
@@ -49,6 +51,8 @@ export class DriverConnection {
   readonly nodeOf: NodeOf;
   readonly reader: LocalReader;
   readonly functions = new OwnFunctions();
+  /** SQLite's defensive mode, in which `PRAGMA writable_schema` has no effect. */
+  isDefensive = false;
   readonly #handle: number;
   readonly #isReadOnly: boolean;
   /** Writes, and statements that the leader has compiled, until this handle may change the schema. */
@@ -98,7 +102,11 @@ export class DriverConnection {
   }
 
   *#compileLocally(plan: Plan, isRepeated: boolean): Steps<Compiled> {
-    const prepare = (): Statement => this.reader.prepare(plan.localSql ?? plan.sql);
+    const compile = (): Statement => this.reader.prepare(plan.localSql ?? plan.sql);
+    const prepare =
+      plan.schemaAccess === "write" && !this.isDefensive
+        ? (): Statement => withWritableSchema(this.reader.connection, compile)
+        : compile;
     yield* this.node.file.enterForSchema();
     try {
       return this.thenLeave(prepare);
@@ -116,6 +124,9 @@ export class DriverConnection {
       yield* vacuumInto(this, plan.destination, nativeArguments(plan.parameters, values));
       return convert(NO_RESULT);
     }
+    if (this.isDefensive && plan.schemaAccess === "write")
+      throw new SqliteError("SQLITE_ERROR", "table sqlite_master may not be modified");
+    if (this.isDefensive && plan.schemaAccess === "enable") return convert(NO_RESULT);
     // SQLite accepts this on a read-only connection if the object exists.
     if (this.#isReadOnly && plan.kind === "ddl" && isConditional(plan)) {
       yield* this.node.file.enter(ticket);
@@ -159,7 +170,7 @@ export class DriverConnection {
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
     if (plan.kind === "ddl" || plan.kind === "control") this.#compiled.clear();
-    const response = yield* call("execute", this.#handle, sql, params);
+    const response = yield* call("execute", this.#handle, sql, params, ownTimeZone());
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
     const result = this.#accept(response);

@@ -7,10 +7,12 @@ import {
   firstWordOf,
   statementsOf,
 } from "../sql/classify.js";
+import { isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
 import { type Parameters, parametersOf } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { leadingWords, textOf, tokenize } from "../sql/tokens.js";
+import { notUtcError, ownTimeZone, UTC } from "../time-zone.js";
 
 /** What the text of a statement says about where it runs. */
 export interface Plan {
@@ -26,6 +28,8 @@ export interface Plan {
   readonly parameters: Parameters;
   /** For `VACUUM INTO`, a query that selects the name of the copy. */
   readonly destination?: string | undefined;
+  /** Whether it turns `writable_schema` on, or writes `sqlite_schema`. */
+  readonly schemaAccess?: "enable" | "write" | undefined;
 }
 
 const cache = new StatementCache<Plan>();
@@ -40,13 +44,19 @@ function analyze(sql: string): Plan {
   const parameters = parametersOf(sql, /[?:@$#]/.test(sql) ? tokenize(sql) : []);
   const remote = { sql, parameters, localSql: undefined, isReusable: false };
   const destination = destinationOf(sql);
-  if ((destination ?? parseControl(sql)) !== undefined)
-    return { ...remote, destination, kind: "control", needsSchema: false };
+  const control = parseControl(sql);
+  if ((destination ?? control) !== undefined) {
+    const { name, argument = "" } = control?.kind === "pragma" ? control.pragma : {};
+    const schemaAccess = name === "writable_schema" && isOn(argument) ? "enable" : undefined;
+    return { ...remote, destination, schemaAccess, kind: "control", needsSchema: false };
+  }
   const info = classify(sql);
   const verb = firstWordOf(sql);
   const needsSchema = verb !== "pragma" || (info.isReadOnly && info.sql === sql);
-  if (!info.isReadOnly)
-    return { ...remote, kind: info.kind === "dml" ? "dml" : "ddl", needsSchema };
+  if (!info.isReadOnly) {
+    const schemaAccess = info.writesSchema ? "write" : undefined;
+    return { ...remote, schemaAccess, kind: info.kind === "dml" ? "dml" : "ddl", needsSchema };
+  }
   const localSql = ANY_PRAGMAS.showIn(info) === info ? hideInternal(info).sql : undefined;
   const isReusable = verb !== "pragma" && verb !== "explain";
   return { sql, parameters, localSql, isReusable, kind: "read", needsSchema };
@@ -87,6 +97,7 @@ export function splitScript(script: string, isInTransaction: boolean): string[] 
     else if ((kind ?? destinationOf(sql)) === undefined && !classify(sql).isReadOnly) {
       const info = classifyWrite(sql);
       if (!isOpen) checkLasting(info);
+      if (info.usesLocalTime && ownTimeZone() !== UTC) throw notUtcError("localtime");
     }
     return sql;
   });

@@ -4,6 +4,7 @@ import type { ReadLevel } from "../../replication/replicator.js";
 import type { Response } from "../remote/protocol.js";
 import type { ReadPass } from "../remote/reader-permit.js";
 import type { ConnectionResult, SavedConnection, SavedTransaction } from "../session/types.js";
+import type { TimeZone } from "../time-zone.js";
 import type { SqlParams } from "../values.js";
 
 export interface HandleOptions {
@@ -58,7 +59,12 @@ export interface DriverPass extends ReadPass {
 export interface DriverCalls {
   /** Waits for the node's setup. */
   open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void>;
-  execute(handle: number, sql: string, params: SqlParams): Promise<SessionResponse>;
+  execute(
+    handle: number,
+    sql: string,
+    params: SqlParams,
+    zone?: TimeZone,
+  ): Promise<SessionResponse>;
   /** `execute` for a client that can outlive the node. */
   executeAs(
     request: StatementRequest,

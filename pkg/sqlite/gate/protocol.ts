@@ -3,11 +3,14 @@
 import { ReplicationError } from "../../replication/errors.js";
 import type { Rejection } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
+import type { TimeZone } from "../time-zone.js";
 
 export type BeginRequest = {
   readonly kind: "begin";
   readonly id: string;
   readonly state: ConnectionState;
+  /** Of the caller. Absent from 0.7.0 and earlier. */
+  readonly zone?: TimeZone;
   /** How long to wait for the write lock. */
   readonly waitMs: number;
   /** How long each statement may run. */

@@ -1,12 +1,14 @@
 /** An adoption cannot be undone, so its migrations are first tried on a copy of the file. */
 
 import * as fs from "node:fs";
+import { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { type Connection, withConnection } from "../connection.js";
 import { type Rejection, toRejection } from "../errors.js";
 import { removeDatabase, temporaryFile } from "../files.js";
 import { appliedMigrations, createInternalTables } from "../metadata.js";
 import { migrationChecksum } from "../sql/migration-script.js";
+import { probeTimeZone } from "../time-zone.js";
 import { Executor } from "../writer/executor.js";
 import { migrate } from "../writer/migrate.js";
 import { fileChecksum } from "./copy-source.js";
@@ -47,13 +49,9 @@ function migrateAndCheck(connection: Connection, migrations: readonly string[]):
   const recordedMigrations = appliedMigrations(connection).length;
   const executor = new Executor(connection);
   const timestampMs = systemClock.wallMs();
-  executor.functions.begin({
-    index: 0,
-    term: 0,
-    timestampMs,
-    requestId: "",
-    data: Buffer.alloc(0),
-  });
+  const entry = { index: 0, term: 0, timestampMs, requestId: "", data: Buffer.alloc(0) };
+  executor.setLevel(LEVEL_NEWEST);
+  executor.functions.begin(entry, probeTimeZone());
   try {
     executor.reloadChangedSchema();
     for (const [at, script] of migrations.entries()) {

@@ -3,7 +3,7 @@
 import { type ColumnInfo, describeObject, storedTables } from "../catalog.js";
 import { type Connection, selectColumn } from "../connection.js";
 import { sqliteCodeOf, toRejection } from "../errors.js";
-import { findLocalCall, TIME_FUNCTIONS } from "../sql/local-state.js";
+import { findLocalCall, localCalls, TIME_FUNCTIONS } from "../sql/local-state.js";
 import { closingParenthesis, quoteName, textOf } from "../sql/tokens.js";
 import type { ParsedObject } from "../writer/clock-guards.js";
 
@@ -33,7 +33,7 @@ export function checkWrites(
       ...compileErrors(connection.exec("PRAGMA foreign_keys = OFF"), name),
       ...compileErrors(connection.exec("PRAGMA foreign_keys = ON"), name),
       ...parts.flatMap(
-        (part) => findLocalCall(part.tokens)?.message ?? timeErrors(connection, part),
+        (part) => findLocalCall(localCalls(part.tokens))?.message ?? timeErrors(connection, part),
       ),
     ]);
     return reasons.size === 0 ? [] : { table: name, reason: [...reasons].join(". ") };

@@ -10,11 +10,13 @@ import {
   checkLasting,
   classify,
   classifyWrite,
+  countsChanges,
   type Pragma,
   type StatementInfo,
 } from "../sql/classify.js";
 import { isFlag, isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
+import type { TimeZone } from "../time-zone.js";
 import { checkParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import { type BatchDeps, executeBatch } from "./batch-runner.js";
@@ -55,6 +57,8 @@ const NO_RESULT: PackedResult = [0, 0];
 
 /** Reads run on this node's file. From its first write on, a transaction runs on the leader. */
 export class ReplicatedConnection implements ListenerConnection {
+  /** The caller's zone, if it may differ from that of this thread. */
+  zone: TimeZone | undefined;
   readonly #deps: ConnectionDeps;
   readonly #options: ConnectionOptions;
   readonly #pragmas: ConnectionPragmas;
@@ -251,7 +255,7 @@ export class ReplicatedConnection implements ListenerConnection {
     if (open !== undefined && open.leader === undefined) await this.#lock(open);
     const packed = await (open?.leader?.execute("statement", sql, params) ??
       this.#autocommit(info, params, requestId));
-    const changes = info.kind === "dml" ? packed[0] : this.#session.changes;
+    const changes = countsChanges(info) ? packed[0] : this.#session.changes;
     this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
     if (packed[5] !== undefined) throw fromRejection(packed[5]);
     return packed;
@@ -301,7 +305,7 @@ export class ReplicatedConnection implements ListenerConnection {
     const { sender, commitTimeoutMs } = this.#deps;
     const write = this.#writeOptions(requestId);
     const waitMs = this.#pragmas.busyMs;
-    const data = sender.encode(body);
+    const data = sender.encode(body, undefined, this.zone);
     await this.#deps.beforeWrite(write);
     const extraMs = waitMs > this.#defaultWaitMs ? waitMs : 0;
     const options =
@@ -360,7 +364,11 @@ export class ReplicatedConnection implements ListenerConnection {
     const leader = new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
     open.leader = leader;
     try {
-      const { commandIndex, isDuplicate } = await leader.begin(this.#state(), this.#pragmas.busyMs);
+      const { commandIndex, isDuplicate } = await leader.begin(
+        this.#state(),
+        this.#pragmas.busyMs,
+        this.zone,
+      );
       // Its statements would run, and COMMIT would discard them and report success.
       if (isDuplicate && !mayBeDuplicate) throw fromRejection(KEY_REUSED);
       if ((await open.snapshot?.isCurrent(leader, commandIndex)) === false) {

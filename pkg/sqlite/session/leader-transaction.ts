@@ -14,6 +14,7 @@ import {
   type StatementResponse,
 } from "../gate/protocol.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
+import { ownTimeZone } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
 import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
@@ -41,7 +42,11 @@ export class LeaderTransaction {
   }
 
   /** Waits for a leader, and then up to `waitMs` for the lock. */
-  async begin(state: ConnectionState, waitMs: number): Promise<BeginResponse> {
+  async begin(
+    state: ConnectionState,
+    waitMs: number,
+    zone = ownTimeZone(),
+  ): Promise<BeginResponse> {
     const { clock, timers, random } = this.#deps;
     const { requestId = null, timeoutMs = 0, signal } = this.#options;
     await this.#deps.beforeWrite(this.#options);
@@ -52,7 +57,7 @@ export class LeaderTransaction {
       this.#id = id;
       this.#keepAlive(id);
       try {
-        const request = { kind: "begin", id, state, waitMs, timeoutMs, requestId } as const;
+        const request = { kind: "begin", id, state, zone, waitMs, timeoutMs, requestId } as const;
         return await this.#request(request, Math.max(this.#timeoutMs, waitMs + RESPONSE_MS));
       } catch (error) {
         if (!(error instanceof ReplicationError && LEADER_ERRORS.includes(error.code))) throw error;

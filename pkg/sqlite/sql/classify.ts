@@ -6,15 +6,23 @@
 import { invalid, notReplicable } from "../errors.js";
 import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import { wellFormed } from "../values.js";
-import { fixedPragma, isConnectionPragma, NO_ROWS } from "./fixed-pragmas.js";
+import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
 import { ignoredPragma, temporaryPragma } from "./ignored-pragmas.js";
 import {
   findLocalCall,
   findLocalTable,
   INSPECTING_PRAGMAS,
+  localCalls,
   REPORTING_PRAGMAS,
   SCHEMA_PRAGMAS,
+  timeZoneError,
 } from "./local-state.js";
+import {
+  END_SCHEMA_EDITS,
+  SCHEMA_EDIT_LEVEL,
+  schemaRowsError,
+  writesSchemaTable,
+} from "./schema-writes.js";
 import { StatementCache } from "./statement-cache.js";
 import {
   closingParenthesis,
@@ -33,7 +41,7 @@ export interface StatementInfo {
   readonly writeError: Error | undefined;
   /** Why it is rejected below `EXECUTE_FIRST_LEVEL`. */
   readonly legacyError?: Error | undefined;
-  /** Replaces SQLite's syntax error from `EXECUTE_FIRST_LEVEL`; below it, that text is a format. */
+  /** Replaces SQLite's own error from `EXECUTE_FIRST_LEVEL`; below it, that text is a format. */
   readonly syntaxError?: Error | undefined;
   /** True if a migration can contain it only from `IGNORED_PRAGMAS_LEVEL`. */
   readonly isIgnoredPragma?: boolean;
@@ -46,6 +54,12 @@ export interface StatementInfo {
   readonly usesFail: boolean;
   /** True if time functions in it are evaluated for an index, a constraint or a generated column. */
   readonly forbidsClock: boolean;
+  /** True if its text has the modifier 'localtime', which only a caller in UTC may write. */
+  readonly usesLocalTime: boolean;
+  /** True if its target is `sqlite_schema`. Only an UPDATE is accepted, which has the kind `ddl`. */
+  readonly writesSchema: boolean;
+  /** What a pragma does in a batch, a migration or a function. `version` sets `schema_version`. */
+  readonly schemaEdits?: "begin" | "end" | "version" | undefined;
 }
 
 const UNSUPPORTED = new Map<string, string>([
@@ -91,7 +105,12 @@ export function classifyWrite(sql: string, level = EXECUTE_FIRST_LEVEL): Stateme
 }
 
 /** Rejects a statement that would have no effect as a transaction by itself. */
-export function checkLasting({ createsTemporary }: StatementInfo): void {
+export function checkLasting({ createsTemporary, schemaEdits }: StatementInfo): void {
+  if (schemaEdits === "begin") {
+    const remedy =
+      "send it in one batch() with its UPDATE, or set it on a connection from connect()";
+    throw notReplicable("PRAGMA writable_schema by itself", remedy);
+  }
   if (!createsTemporary) return;
   throw notReplicable(
     "a temporary (TEMP) table, view or trigger outside a transaction",
@@ -99,9 +118,14 @@ export function checkLasting({ createsTemporary }: StatementInfo): void {
   );
 }
 
-export function needsUpgrade(feature: string): Error {
+/** Whether SQLite sets `changes()` for it. */
+export function countsChanges({ kind, writesSchema }: StatementInfo): boolean {
+  return kind === "dml" || writesSchema;
+}
+
+export function needsUpgrade(feature: string, level = EXECUTE_FIRST_LEVEL): Error {
   return invalid(
-    `${feature} needs format level ${EXECUTE_FIRST_LEVEL}, and nothing was written: upgrade every node, then run nornicctl upgrade finish`,
+    `${feature} needs format level ${level}, and nothing was written: upgrade every node, then run nornicctl upgrade finish`,
   );
 }
 
@@ -131,7 +155,11 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
   if (/^explain (query plan )?pragma/.test(words)) {
     throw notReplicable("EXPLAIN PRAGMA", "run the pragma itself");
   }
-  const kind = kindOf(verb);
+  const writesSchema = DML.includes(verb) && writesSchemaTable(tokens);
+  const kind = writesSchema && verb === "update" ? "ddl" : kindOf(verb);
+  const calls = localCalls(tokens);
+  const legacyZoneError =
+    calls[0] === "localtime" && verb !== "explain" ? timeZoneError("localtime") : undefined;
   return {
     sql,
     kind,
@@ -139,15 +167,19 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
     writeError:
       verb === "explain"
         ? notReplicable("EXPLAIN in a write", "use query()")
-        : (findLocalTable(tokens) ?? findLocalCall(tokens)),
+        : (findLocalTable(tokens) ?? findLocalCall(calls)),
     createsTemporary,
     legacyError: createsTemporary
       ? needsUpgrade("a temporary (TEMP) object")
-      : findLocalTable(tokens, tokens),
+      : (findLocalTable(tokens, tokens) ?? legacyZoneError),
     targets: kind === "dml" ? targetsOf(tokens) : [],
     callsChanges: callsChanges(tokens),
     usesFail: usesFail(tokens),
     forbidsClock: /^(alter|reindex|create (unique )?index)/.test(words),
+    usesLocalTime: calls.includes("localtime"),
+    writesSchema,
+    ...(writesSchema && kind === "dml" && { syntaxError: schemaRowsError(verb) }),
+    ...(sql === END_SCHEMA_EDITS && { schemaEdits: "end" }),
     ...(kind === "pragma" && describePragma(tokens)),
     ...(verb === "alter" && { syntaxError: findColumnRedefinition(tokens) }),
     ...(verb === "analyze" && { maintenance: verb }),
@@ -229,6 +261,9 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   if (INSPECTING_PRAGMAS.has(name) || (REPORTING_PRAGMAS.has(name) && argument === undefined)) {
     return { isReadOnly: true, writeError: notReplicable(`${feature} in a write`, "use query()") };
   }
+  if (name === "writable_schema") return describeWritableSchema(feature, value);
+  if (name === "schema_version")
+    return { schemaEdits: "version", legacyError: needsUpgrade(feature, SCHEMA_EDIT_LEVEL) };
   // Without bit 0x2, SQLite analyzes nothing.
   if (name === "optimize" && Number(argument) % 4 < 2) return replacePragma(feature, NO_ROWS, true);
   if (name === "optimize" && (Number(argument ?? 2) & 3) !== 2) {
@@ -241,6 +276,16 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   const sql = fixed ?? ignoredPragma(name, value);
   if (sql === undefined) throw notReplicable(feature, pragmaRemedy(name));
   return replacePragma(feature, sql, fixed === undefined);
+}
+
+function describeWritableSchema(
+  feature: string,
+  value: string | undefined,
+): Partial<StatementInfo> {
+  if (value === undefined) return replacePragma(feature, "SELECT 0 AS writable_schema", true);
+  if (!isOn(value))
+    return { ...replacePragma(feature, END_SCHEMA_EDITS, true), schemaEdits: "end" };
+  return { schemaEdits: "begin", legacyError: needsUpgrade(feature, SCHEMA_EDIT_LEVEL) };
 }
 
 function replacePragma(
@@ -259,8 +304,7 @@ function pragmaRemedy(name: string): string {
     return "all calls share this connection; set it on one from connect()";
   if (name === "secure_delete")
     return "deleted data remains in the log, in snapshots and in backups; remove the pragma, and encrypt their storage";
-  if (name !== "writable_schema") return "the node manages the file and its connections";
-  return "run the script on a plain file (sqlite3 new.db < dump.sql), and start a new database from that file with nornicd sqlite --from new.db";
+  return "the node manages the file and its connections";
 }
 
 /** The names after `INTO` and `UPDATE`, in a statement or a trigger. Some may not be tables. */

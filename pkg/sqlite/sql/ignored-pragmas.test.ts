@@ -21,11 +21,9 @@ function refused(suffix: string): string[] {
 
 it("refuses only those of SQLite's pragmas that would change a result", () => {
   expect(refused("")).toEqual([]);
-  expect(refused(" = 0")).toEqual(
-    ["schema_version", "short_column_names"].filter((one) => NAMES.includes(one)),
-  );
+  expect(refused(" = 0")).toEqual(["short_column_names"].filter((one) => NAMES.includes(one)));
   const whenOn =
-    /^(case_sensitive_like|count_changes|full_column_names|max_page_count|reverse_unordered_selects|schema_version|secure_delete|writable_schema)$/;
+    /^(case_sensitive_like|count_changes|full_column_names|max_page_count|reverse_unordered_selects|secure_delete)$/;
   expect(refused(" = 2")).toEqual(NAMES.filter((name) => whenOn.test(name)));
   expect(() => classify("PRAGMA key = 'secret'")).toThrow("PRAGMA key");
   for (const pragma of ["secure_delete = FAST", "main.secure_delete(on)"])

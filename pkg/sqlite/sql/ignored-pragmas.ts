@@ -12,7 +12,7 @@ export const IGNORED_PRAGMAS_LEVEL = 11;
 const ECHOED = /^(analysis_limit|(soft|hard)_heap_limit)$/;
 /** Pragmas that change results or stored data unless they are off. */
 const ONLY_OFF =
-  /^(case_sensitive_like|count_changes|full_column_names|reverse_unordered_selects|writable_schema)$/;
+  /^(case_sensitive_like|count_changes|full_column_names|reverse_unordered_selects)$/;
 const REPORTED_AS_OFF = /^(cell_size_check|read_uncommitted)$/;
 /** SQLite ignores a pragma that it does not know, but these would seem to encrypt the file. */
 const ENCRYPTION = /^((hex|text)?(re)?key|cipher.*)$/;
@@ -24,7 +24,7 @@ const FORMER_PAGES_MAX = 1_073_741_823;
 export function ignoredPragma(name: string, argument: string | undefined): string | undefined {
   const inForce = (value: number): string => `SELECT ${value} AS ${name}`;
   if (!/^[a-z_]\w*$/.test(name) || isConnectionPragma(name)) return undefined;
-  if (name === "schema_version" || ENCRYPTION.test(name)) return undefined;
+  if (ENCRYPTION.test(name)) return undefined;
   if (name === "secure_delete") return undefined;
   if (ECHOED.test(name)) return inForce(0);
   if (name === "max_page_count") {
@@ -45,7 +45,7 @@ export function ignoredPragma(name: string, argument: string | undefined): strin
 
 /** Like `ignoredPragma`, for a hint about the temporary database. */
 export function temporaryPragma(name: string, argument: string | undefined): string | undefined {
-  if (argument === undefined) return undefined;
+  if (argument === undefined || name === "writable_schema") return undefined;
   if (name === "auto_vacuum" || ECHOED.test(name)) return ignoredPragma(name, argument);
   return fixedPragma(name, argument);
 }

@@ -41,6 +41,7 @@ export function localValueError(feature: string): Error {
   );
 }
 
+/** The refusal at format level 8, where its text is a format. */
 export function timeZoneError(modifier: string): Error {
   return notReplicable(
     `the modifier '${modifier}' in a write`,
@@ -74,17 +75,27 @@ export function findLocalTable(
   return notReplicable("sqlite_schema.rootpage in a write", "select the other columns by name");
 }
 
-/** Finds a call that would fail when it is applied. A view may contain one, for use in reads. */
-export function findLocalCall(tokens: readonly Token[]): Error | undefined {
-  if (leadingWords(tokens).startsWith("create view")) return undefined;
+/**
+ * Lists the calls of `LOCAL_FUNCTIONS` and the modifier 'localtime', in their order. A view may contain
+ * them, for use in reads.
+ */
+export function localCalls(tokens: readonly Token[]): string[] {
+  const found: string[] = [];
+  if (leadingWords(tokens).startsWith("create view")) return found;
   let timeCallEnd = 0;
   for (const [at, { name, isString }] of tokens.entries()) {
-    if (at < timeCallEnd && isString && name === "localtime") return timeZoneError(name);
+    if (at < timeCallEnd && isString && name === "localtime") found.push(name);
     if (tokens[at + 1]?.word !== "(") continue;
-    if (LOCAL_FUNCTIONS.has(name)) return localValueError(`${name}()`);
+    if (LOCAL_FUNCTIONS.has(name)) found.push(name);
     if (at > timeCallEnd && TIME_FUNCTIONS.has(name)) {
       timeCallEnd = closingParenthesis(tokens, at + 1);
     }
   }
-  return undefined;
+  return found;
+}
+
+/** Finds a call among `localCalls` that would fail in every write. */
+export function findLocalCall(calls: readonly string[]): Error | undefined {
+  const name = calls.find((one) => LOCAL_FUNCTIONS.has(one));
+  return name === undefined ? undefined : localValueError(`${name}()`);
 }

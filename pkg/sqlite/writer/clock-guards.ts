@@ -41,8 +41,9 @@ export function createClockGuards(
   }
   for (const [table, checks] of byTable) {
     const columns = describeObject<ColumnInfo>(connection, "table_xinfo", table);
+    const names = columns.map(({ name }) => name.toLowerCase());
     const calls =
-      level < EXECUTE_FIRST_LEVEL ? checks.join() : requoteStrings(checks.join(), columns);
+      level < EXECUTE_FIRST_LEVEL ? checks.join() : requoteStrings(checks.join(), names);
     const row = columns.map(({ name }) => `new.${quoteName(name)} AS ${quoteName(name)}`).join();
     for (const event of ["INSERT", "UPDATE"]) {
       connection.exec(
@@ -54,9 +55,11 @@ export function createClockGuards(
   }
 }
 
-/** A stored index or constraint may have strings in double quotes, which a trigger may not. */
-function requoteStrings(sql: string, columns: readonly ColumnInfo[]): string {
-  const names = columns.map(({ name }) => name.toLowerCase());
+/**
+ * A stored index or constraint may have strings in double quotes, which a new statement may not.
+ * @param names - in lower case, those that are no strings
+ */
+export function requoteStrings(sql: string, names: readonly string[]): string {
   return tokenize(sql).reduceRight((text, { name, start, end }, at, tokens) => {
     const isName = names.includes(name) || /[.(]/.test(tokens[at + 1]?.word ?? "");
     if (sql[start] !== '"' || isName) return text;

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import { changeFlags } from "../client-flags.js";
-import type { CommandBody, SqliteCommand } from "../command.js";
+import { type CommandBody, callerZone, type SqliteCommand } from "../command.js";
 import type { Connection } from "../connection.js";
 import { invalid, OutcomeMismatch, toRejection } from "../errors.js";
 import type { ConnectionState, Execution } from "../execution.js";
@@ -58,7 +58,7 @@ export function runCommand(
   entry: CommandContext,
 ): string {
   const { connection, executor, metadata } = deps;
-  executor.functions.begin(entry);
+  executor.functions.begin(entry, callerZone(entry.data));
   if (body[0] === "declare") {
     const [, version, names, replaces] = body;
     const { functions } = metadata;

@@ -2,14 +2,25 @@ import { type Cipher, createCipheriv, createHash } from "node:crypto";
 import { SEED_BYTES } from "../command.js";
 import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable, SqliteError } from "../errors.js";
+import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
+import { needsUpgrade } from "../sql/classify.js";
 import {
   LOCAL_FUNCTIONS,
   localValueError,
   TIME_FUNCTIONS,
   timeZoneError,
 } from "../sql/local-state.js";
+import {
+  notUtcError,
+  probeTimeZone,
+  TIME_ZONE_LEVEL,
+  type TimeZone,
+  UNKNOWN_ZONE,
+  UTC,
+} from "../time-zone.js";
 import { timeFunction } from "./stored-times.js";
+import { modifiersInUtc } from "./zone-modifiers.js";
 
 export interface EntryContext {
   readonly index: number;
@@ -31,12 +42,16 @@ const RANDOM_POOL_BYTES = 512;
  * triggers and views. SQLite still does the date arithmetic, on a second connection.
  */
 export class EntryFunctions {
-  /** Set when a function reads the entry's time. The executor clears it. */
+  /** Set when a function reads the entry's time or its caller's zone. The executor clears it. */
   hasReadClock = false;
   /** While set, reading the time is an error, as it is for SQLite's own functions in an index. */
   forbidsClock = false;
   /** Set during a read that no replica repeats, which may therefore depend on this node. */
   isLocalRead = false;
+  level = EXECUTE_FIRST_LEVEL;
+  #callerZone = UNKNOWN_ZONE;
+  /** Probed once for each statement that needs it. */
+  #ownZone: TimeZone | undefined;
   readonly #builtIn = connect(":memory:", "write");
   readonly #expressions = new Map<string, Statement>();
   #entry: EntryContext = {
@@ -73,15 +88,27 @@ export class EntryFunctions {
     }
     connection.function("_nornic_has_read_clock", () => Number(this.hasReadClock));
     connection.function("_nornic_forbid_clock", { varargs: true }, (place, name, ...args) => {
-      const { times } = splitArguments(name as string, args);
-      if (times.some(isNow)) throw clockError(name as string, place as string);
+      const { times, modifiers } = splitArguments(name as string, args);
+      const usesZone = this.level >= TIME_ZONE_LEVEL && zoneModifierOf(times, modifiers);
+      if (usesZone || times.some(isNow)) throw clockError(name as string, place as string);
     });
   }
 
-  begin(entry: EntryContext): void {
+  begin(entry: EntryContext, callerZone: TimeZone): void {
     this.#entry = entry;
+    this.#callerZone = callerZone;
+    this.#ownZone = undefined;
     if (this.#times.size > 0) this.#times.clear();
     this.#keystream = undefined;
+  }
+
+  /** Rejects a write with a modifier that depends on the time zone, unless its caller is in UTC. */
+  checkZone(modifier: string): void {
+    if (this.level < EXECUTE_FIRST_LEVEL) throw timeZoneError(modifier);
+    if (this.#callerZone !== UTC && this.#callerZone !== UNKNOWN_ZONE) throw notUtcError(modifier);
+    if (this.level < TIME_ZONE_LEVEL)
+      throw needsUpgrade(`the modifier '${modifier}' in a write with TZ=UTC`, TIME_ZONE_LEVEL);
+    if (this.#callerZone !== UTC) throw notUtcError(modifier);
   }
 
   close(): void {
@@ -105,6 +132,8 @@ export class EntryFunctions {
 
   #computeTime(name: string, args: readonly unknown[]): unknown {
     const { format, times, modifiers } = splitArguments(name, args);
+    const zoneModifier = zoneModifierOf(times, modifiers);
+    const isInUtc = zoneModifier !== undefined && this.#needsUtc(name, zoneModifier);
     if (!this.isLocalRead) checkPortable(times.map(textOf), modifiers.map(textOf));
     if (times.some(isNow)) {
       if (this.forbidsClock) throw clockError(name, "an index");
@@ -112,8 +141,25 @@ export class EntryFunctions {
       if (name !== "timediff" && textOf(times[0]) !== "now") modifiers.push("subsec");
     }
     const now = (): string => new Date(this.#entry.timestampMs).toISOString();
-    const all = [...format, ...times.map((time) => (isNow(time) ? now() : time)), ...modifiers];
+    const portable = isInUtc
+      ? modifiersInUtc(textOf(times[0]), modifiers.map(textOf), modifiers)
+      : modifiers;
+    const all = [...format, ...times.map((time) => (isNow(time) ? now() : time)), ...portable];
     return this.#evaluate(`${name}(${all.map(() => "?").join()})`, all);
+  }
+
+  /** @returns false for a read, if the zone of this node gives the result that its caller expects */
+  #needsUtc(name: string, modifier: string): boolean {
+    if (!this.isLocalRead) this.checkZone(modifier);
+    if (this.forbidsClock) throw clockError(name, "an index");
+    this.hasReadClock = true;
+    if (this.#callerZone === UTC) return true;
+    this.#ownZone ??= probeTimeZone();
+    if (this.#callerZone === UNKNOWN_ZONE || this.#callerZone === this.#ownZone) return false;
+    throw notReplicable(
+      `the modifier '${modifier}' in a transaction from another time zone than the leader's`,
+      "set the same TZ on every member, or read outside the transaction",
+    );
   }
 
   #evaluate(expression: string, args: readonly unknown[]): unknown {
@@ -175,11 +221,19 @@ function isNow(value: unknown): boolean {
   return NOW.test(textOf(value));
 }
 
-function checkPortable(times: readonly string[], modifiers: readonly string[]): void {
-  if (modifiers.includes("localtime")) throw timeZoneError("localtime");
+/** Finds a modifier whose effect depends on the time zone. */
+function zoneModifierOf(
+  times: readonly unknown[],
+  modifiers: readonly unknown[],
+): string | undefined {
+  const names = modifiers.map(textOf);
+  if (names.includes("localtime")) return "localtime";
   // 'utc' has no effect on a time that is known to be UTC.
-  const isUtc = times.every((time) => NOW.test(time) || time.endsWith("z"));
-  if (modifiers.includes("utc") && !isUtc) throw timeZoneError("utc");
+  const isUtc = (time: unknown): boolean => isNow(time) || textOf(time).endsWith("z");
+  return names.includes("utc") && !times.every(isUtc) ? "utc" : undefined;
+}
+
+function checkPortable(times: readonly string[], modifiers: readonly string[]): void {
   const changed =
     modifiers.find((text) => NEWER_MODIFIER.test(text)) ??
     [...times, ...modifiers].find((text) => HOUR_24.test(text));

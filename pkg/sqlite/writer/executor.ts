@@ -6,9 +6,11 @@ import {
   type Statement,
   selectAll,
   selectColumn,
+  withWritableSchema,
 } from "../connection.js";
 import {
   FailedStatement,
+  notReplicable,
   type Rejection,
   SqliteError,
   sqliteCodeOf,
@@ -23,7 +25,8 @@ import {
 import { ENTRY_LIMITS } from "../limits.js";
 import { REGEXP_LEVEL } from "../regexp.js";
 import { describeOrigins, describeStatement, readRows } from "../rows.js";
-import { callsChanges, type StatementInfo } from "../sql/classify.js";
+import { callsChanges, countsChanges, needsUpgrade, type StatementInfo } from "../sql/classify.js";
+import { SCHEMA_EDIT_LEVEL } from "../sql/schema-writes.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import { checkParams, narrow, type SqlParams } from "../values.js";
@@ -31,6 +34,7 @@ import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
 import { optimize, publishStatistics, truncateFiles } from "./maintenance.js";
 import { createRowidGuards, dropRowidGuards, STABLE_ROWIDS_LEVEL } from "./rowid-guards.js";
+import { editSchema } from "./schema-edit.js";
 import { SchemaInfo } from "./schema-info.js";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
@@ -82,6 +86,8 @@ export class Executor {
   #hasFreedPages = false;
   #level = EXECUTE_FIRST_LEVEL;
   #hasChangedFlags = false;
+  /** The value of `writable_schema`. SQLite's own flag is on only while `editSchema` needs it. */
+  #isSchemaWritable = false;
   #hasTemporaries = false;
   /** It stays true, because a rollback can restore dropped guards. */
   #mayHaveClockGuards = false;
@@ -118,6 +124,7 @@ export class Executor {
     if (level !== this.#level) this.invalidateSchema();
     if (level >= REGEXP_LEVEL && this.#level < REGEXP_LEVEL) defineRegexp(this.#connection);
     this.#level = level;
+    this.functions.level = level;
   }
 
   /** Call between transactions. Repeating it after a crash changes nothing. */
@@ -204,14 +211,17 @@ export class Executor {
   setFlag(flag: Flag, isOn: boolean): void {
     this.#hasChangedFlags = true;
     const pragma = `PRAGMA ${flag} = ${isOn}`;
+    if (flag === "writable_schema") this.#isSchemaWritable = isOn;
     // SQLite ignores this pragma inside a transaction.
-    this.#connection.exec(flag === "foreign_keys" ? `COMMIT; ${pragma}; BEGIN IMMEDIATE` : pragma);
+    else if (flag === "foreign_keys") this.#connection.exec(`COMMIT; ${pragma}; BEGIN IMMEDIATE`);
+    else this.#connection.exec(pragma);
   }
 
   /** Call between transactions. */
   resetFlags(): void {
     if (!this.#hasChangedFlags) return;
     for (const flag of FLAGS) this.#connection.exec(`PRAGMA ${flag} = ${FLAG_DEFAULTS[flag]}`);
+    this.#isSchemaWritable = false;
     this.#hasChangedFlags = false;
   }
 
@@ -235,10 +245,11 @@ export class Executor {
     void this.schema;
   }
 
-  describe({ sql, kind, isReadOnly }: StatementInfo): PackedResult {
+  describe({ sql, kind, isReadOnly, writesSchema }: StatementInfo): PackedResult {
     // SQLite executes some pragmas while it compiles them.
     if (kind === "pragma" && !isReadOnly) return [0, 0];
-    return describeOrigins(this.#connection.prepare(sql));
+    const describe = (): PackedResult => describeOrigins(this.#connection.prepare(sql));
+    return writesSchema ? withWritableSchema(this.#connection, describe) : describe();
   }
 
   /** Runs a read that is not logged. */
@@ -279,6 +290,9 @@ export class Executor {
 
   #run(info: StatementInfo, given: SqlParams, form: ResultForm | undefined): PackedResult {
     const params = checkParams(given);
+    if (info.usesLocalTime && !this.functions.isLocalRead) this.functions.checkZone("localtime");
+    if (info.schemaEdits === "end") this.#isSchemaWritable = false;
+    else if (info.schemaEdits !== undefined) return this.#runSchemaPragma(info);
     const isDdl = info.kind === "ddl";
     this.#restoreSession(
       info.callsChanges || (isDdl ? this.#anyObjectCallsChanges() : this.schema.callsChanges),
@@ -291,12 +305,42 @@ export class Executor {
     this.functions.forbidsClock = info.forbidsClock;
     if (info.maintenance === "optimize" || info.maintenance === "incremental_vacuum")
       return this.#maintain(info);
+    if (info.writesSchema && this.#isSchemaWritable)
+      return this.#editSchema(() =>
+        this.#step(info, this.#prepare(info), params, form !== undefined),
+      );
     const prepared = this.#prepared.get(info.sql) ?? this.#prepare(info);
     try {
       return this.#step(info, prepared, params, form !== undefined);
     } catch (error) {
       if (form !== "connection" || info.kind !== "dml") throw error;
       return this.#fail(info, prepared, error);
+    }
+  }
+
+  #runSchemaPragma({ sql, schemaEdits }: StatementInfo): PackedResult {
+    if (this.#level < SCHEMA_EDIT_LEVEL) throw needsUpgrade(sql, SCHEMA_EDIT_LEVEL);
+    if (schemaEdits === "begin") this.setFlag("writable_schema", true);
+    // SQLite's procedure raises the version after an edit, which `editSchema` has already done.
+    else if (!this.#isSchemaWritable)
+      throw notReplicable("PRAGMA schema_version without writable_schema", "use user_version");
+    return [0, narrow(this.session.lastInsertRowid)];
+  }
+
+  #editSchema(update: () => PackedResult): PackedResult {
+    if (this.#level < SCHEMA_EDIT_LEVEL)
+      throw needsUpgrade("an update of sqlite_schema under writable_schema", SCHEMA_EDIT_LEVEL);
+    const connection = this.#connection;
+    const checkDefinition = ({ usesLocalTime }: StatementInfo, table: string): void => {
+      if (usesLocalTime) this.functions.checkZone("localtime");
+      // `integrity_check` is next, and evaluates indexes, constraints and generated columns.
+      this.functions.forbidsClock = true;
+      this.schema.rowidCheck([table])();
+    };
+    try {
+      return editSchema({ connection, checkDefinition }, update);
+    } finally {
+      this.invalidateSchema();
     }
   }
 
@@ -334,7 +378,7 @@ export class Executor {
     if (info.maintenance === "analyze") publishStatistics(this.#connection);
     this.session = {
       lastInsertRowid: lastInsertRowid as bigint,
-      changes: info.kind === "dml" ? changes : this.session.changes,
+      changes: countsChanges(info) ? changes : this.session.changes,
     };
     if (rows === undefined) return [changes, narrow(lastInsertRowid)];
     if (isExact) return describeStatement(statement, rows, changes, narrow(lastInsertRowid));
@@ -352,8 +396,8 @@ export class Executor {
     return [0, narrow(this.session.lastInsertRowid)];
   }
 
-  #counters({ kind }: StatementInfo): Session {
-    const changes = kind === "dml" ? (this.#readChanges.get() as number) : 0;
+  #counters(info: StatementInfo): Session {
+    const changes = countsChanges(info) ? (this.#readChanges.get() as number) : 0;
     return { changes, lastInsertRowid: this.#readRowid.get() as bigint };
   }
 

@@ -5,6 +5,7 @@ import { FailedStatement, invalid } from "../errors.js";
 import type { ConnectionState, Counters, Flag, Step, Transcript } from "../execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
+import { type TimeZone, UTC } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { Executor } from "./executor.js";
 
@@ -24,11 +25,13 @@ export class Recording {
   isIsolated: boolean;
   readonly transcript: Transcript & { readonly steps: string[] };
   readonly #executor: Executor;
+  readonly #zone: TimeZone;
   #ordinal = 0;
   /** What a failed statement has left, until a recorded one takes it to the replicas. */
   #counters: Counters | undefined;
 
-  constructor(executor: Executor, seed: string, state?: ConnectionState) {
+  constructor(executor: Executor, seed: string, zone: TimeZone, state?: ConnectionState) {
+    this.#zone = zone;
     this.#executor = executor;
     this.transcript = { seed, state, steps: [] };
     this.isIsolated = state !== undefined && state.toggled.length > 0;
@@ -42,7 +45,7 @@ export class Recording {
     const plain = [sql, params, this.#ordinal, timeMs] as const;
     const step: Step = this.#counters ? [...plain, this.#counters] : plain;
     if (info.isReadOnly && !WRITING_CALL.test(sql)) {
-      beginStep(executor, this.transcript.seed, step);
+      beginStep(executor, this.transcript.seed, step, this.#zone);
       return executor.read(info, params);
     }
     this.isIsolated ||= info.kind !== "dml";
@@ -77,7 +80,7 @@ export class Recording {
         "the statement was not run: the statements and parameters of one function are limited to 1 GiB; split the call",
       );
     }
-    const result = runStep(this.#executor, this.transcript, step);
+    const result = runStep(this.#executor, this.transcript, step, this.#zone);
     this.chars = chars;
     this.transcript.steps.push(text);
     this.checksum = crc32(stringify(result), this.checksum);
@@ -88,8 +91,9 @@ export class Recording {
 /** Repeats the steps in the open transaction. @returns the checksum of their results */
 export function replay(executor: Executor, transcript: Transcript): number {
   let checksum = 0;
+  // A step that depends on the time zone was recorded only if its caller was in UTC.
   for (const text of transcript.steps)
-    checksum = crc32(stringify(runStep(executor, transcript, parse(text) as Step)), checksum);
+    checksum = crc32(stringify(runStep(executor, transcript, parse(text) as Step, UTC)), checksum);
   return checksum;
 }
 
@@ -100,7 +104,12 @@ export function transactionTooLarge(): ReplicationError {
   );
 }
 
-function runStep(executor: Executor, { seed, state }: Transcript, step: Step): PackedResult {
+function runStep(
+  executor: Executor,
+  { seed, state }: Transcript,
+  step: Step,
+  zone: TimeZone,
+): PackedResult {
   const [sql, params, ordinal] = step;
   if (ordinal === 0) {
     const [, flag, value] = SET_FLAG.exec(sql) ?? [];
@@ -108,7 +117,7 @@ function runStep(executor: Executor, { seed, state }: Transcript, step: Step): P
     else executor.setFlag(flag as Flag, value === "true");
     return [0, 0];
   }
-  beginStep(executor, seed, step);
+  beginStep(executor, seed, step, zone);
   return executor.atomically(() =>
     executor.run(classifyWrite(sql), params, state ? "connection" : "exact"),
   );
@@ -119,8 +128,9 @@ function beginStep(
   executor: Executor,
   seed: string,
   [, , index, timestampMs, counters]: Step,
+  zone: TimeZone,
 ): void {
   if (counters) executor.assume({ ...counters, toggled: [] });
   const data = Buffer.from(seed, "base64");
-  executor.functions.begin({ index, term: 0, timestampMs, requestId: "", data });
+  executor.functions.begin({ index, term: 0, timestampMs, requestId: "", data }, zone);
 }

@@ -9,6 +9,7 @@ import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry
 import { type Batch, ROLLED_BACK } from "../batch.js";
 import {
   type CommandBody,
+  callerZone,
   decodeCommand,
   encodeCommand,
   HEADER_BYTES,
@@ -37,6 +38,7 @@ import {
 import { SQLITE_LIMITS } from "../limits.js";
 import type { Completion } from "../messages.js";
 import { classify } from "../sql/classify.js";
+import { type TimeZone, UNKNOWN_ZONE } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
@@ -176,13 +178,13 @@ export class Speculation {
     this.#applier.rollBack();
   }
 
-  begin({ id, state, requestId }: BeginRequest): BeginResponse {
+  begin({ id, state, zone = UNKNOWN_ZONE, requestId }: BeginRequest): BeginResponse {
     const { metadata, executor } = this.#applier;
     checkNoUpload({ ...metadata }, this.#clock.wallMs());
     this.#start();
     this.#changeCount = executor.changeCount;
     const { commandIndex } = metadata;
-    const recording = this.#newRecording(state);
+    const recording = this.#newRecording(zone, state);
     this.#transaction = { id, recording, commandIndex, shared: executor.session };
     executor.assume(state);
     return { commandIndex, isDuplicate: requestId !== null && this.#applier.wasApplied(requestId) };
@@ -246,7 +248,10 @@ export class Speculation {
     const { body } = command;
     if (!this.isLocked) this.#changeCount = executor.changeCount;
     const batch = batchOf(body);
-    const recording = body[0] === "call" || batch ? this.#newRecording(batch?.state) : undefined;
+    const recording =
+      body[0] === "call" || batch
+        ? this.#newRecording(callerZone(command.data), batch?.state)
+        : undefined;
     const isAlone = body[0] !== "call" && !changesOnlyRows(body);
     try {
       if (batch && recording) {
@@ -400,9 +405,9 @@ export class Speculation {
     return { code: "INVALID", message: `${code ?? "SQLITE_ERROR"}: ${messageOf(error)}` };
   }
 
-  #newRecording(state?: ConnectionState): Recording {
+  #newRecording(zone: TimeZone, state?: ConnectionState): Recording {
     const seed = Buffer.from(this.#random.bytes(SEED_BYTES)).toString("base64");
-    return new Recording(this.#applier.executor, seed, state);
+    return new Recording(this.#applier.executor, seed, zone, state);
   }
 }
 

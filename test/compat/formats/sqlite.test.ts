@@ -2,10 +2,11 @@ import { crc32, inflateRawSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { decodeCommand } from "../../../pkg/sqlite/command.js";
+import { decodeCommand, setCallerZone } from "../../../pkg/sqlite/command.js";
 import { selectAll, withConnection } from "../../../pkg/sqlite/connection.js";
 import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/execution.js";
 import { readMetadata } from "../../../pkg/sqlite/metadata.js";
+import { UTC } from "../../../pkg/sqlite/time-zone.js";
 import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
@@ -253,6 +254,26 @@ it("pins the parts of a large call, which has no effect without them", () => {
     lines: inflateRawSync(chunk),
     call: decodeEntry(call)?.data ?? "",
   });
+});
+
+it("pins the caller's time zone and the schema edits of level 12", () => {
+  const { leader, follower, execute } = executingPair(12);
+  const state = { lastInsertRowid: "0", changes: 0, toggled: ["writable_schema"] } as const;
+  const update = "UPDATE sqlite_schema SET sql = replace(sql, 'v', 'w')";
+  const commands = {
+    zone: sqlCommand("CREATE TABLE t (v)", "INSERT INTO t VALUES (time('now', 'localtime'))"),
+    connection: command(["statement", update, [], state]),
+    batch: sqlCommand("PRAGMA writable_schema = ON", update, "PRAGMA schema_version = 1"),
+  };
+  setCallerZone(commands.zone.data as Buffer, UTC);
+  const cases: Cases = {};
+  for (const [name, one] of Object.entries(commands)) {
+    const entries = execute([one]);
+    for (const replica of [leader, follower])
+      expect(replica.apply(entries)).toMatchObject([{ ok: true }]);
+    cases[name] = decodeEntry(entries[0])?.data ?? "";
+  }
+  expectFixture("application-sqlite-level-12", cases);
 });
 
 it("keeps a command of the largest size within an entry", () => {

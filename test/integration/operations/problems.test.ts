@@ -210,7 +210,7 @@ it("without a logger, each warning that needs action is emitted once", async () 
   await standby.open({ env });
   await standby.stop();
   const from = cluster.newPath();
-  new Database(from).exec("CREATE TABLE t (v, at DEFAULT (datetime('now', 'localtime')))").close();
+  new Database(from).exec("CREATE TABLE t (v, at DEFAULT (sqlite_version()))").close();
   const adopter = cluster.newNode({}, sqlite);
   await adopter.open({ env: adopter.env }, { from, migrations: [] });
   await adopter.stop();

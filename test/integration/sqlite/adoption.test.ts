@@ -1,6 +1,6 @@
 import path from "node:path";
 import Database from "better-sqlite3";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { Scans } from "../../../pkg/sqlite/scan/scans.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { BUILT, open, scratchDirectory } from "../../support/sqlite/cluster.js";
@@ -73,7 +73,12 @@ it("skips the migrations that the file already contains", async () => {
   expect((await db.health()).reason).toBeNull();
 });
 
-it("names exactly the tables that reject a write after the migrations", async () => {
+it.each([
+  ["JST-9", 7],
+  ["UTC", 4],
+])("with TZ=%s, names exactly the %i tables that reject a write", async (zone, count) => {
+  vi.stubEnv("TZ", zone);
+  onTestFinished(() => void vi.unstubAllEnvs());
   const from =
     write(`CREATE TABLE sound (a UNIQUE, b DEFAULT (datetime('now', 'utc')), c DEFAULT word);
     CREATE VIEW readable AS SELECT datetime(a, 'localtime') FROM sound;
@@ -108,7 +113,7 @@ it("names exactly the tables that reject a write after the migrations", async ()
       .catch(() => failing.push(name));
   }
   const logged = (name: string) => lines.filter(({ event }) => event === name);
-  expect(failing).toHaveLength(7);
+  expect(failing).toHaveLength(count);
   expect(logged("sqlite_table_unsupported").map(({ table }) => table)).toEqual(failing);
   expect(logged("sqlite_table_unsupported")[0]?.message).toContain("title_sort");
   expect(logged("sqlite_foreign_keys_enforced")).toMatchObject([

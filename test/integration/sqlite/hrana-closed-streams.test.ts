@@ -127,6 +127,7 @@ describe.each(["http", "ws"])("over %s", (scheme) => {
       "pragma main.recursive_triggers(1)",
       "PRAGMA query_only = 'yes'",
       "PRAGMA ignore_check_constraints = 1",
+      "PRAGMA writable_schema = 1",
     ];
     for (const sql of ["BEGIN", "/* a */ begin immediate;", "SAVEPOINT s", ...pragmas]) {
       await expect(remote.execute(sql)).rejects.toThrow("closes its stream");

@@ -102,7 +102,7 @@ export class ReplicatedDatabase {
   }
 
   unsafeMode(...args: unknown[]): object {
-    this.#handle.isUnsafe = toggleOf(args);
+    this.#handle.connection.isDefensive = !toggleOf(args);
     return this.#self;
   }
 

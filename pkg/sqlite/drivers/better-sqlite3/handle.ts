@@ -14,7 +14,6 @@ export class Handle {
   isOpen = true;
   /** A statement is running, and may have called a function of the application. */
   isBusy = false;
-  isUnsafe = false;
   hasSafeIntegers = false;
   readonly iterators = new Set<{ buffer(): void }>();
 
@@ -22,7 +21,13 @@ export class Handle {
     readonly connection: DriverConnection,
     readonly original: Original,
     readonly verbose: ((sql: string) => void) | undefined,
-  ) {}
+  ) {
+    connection.isDefensive = true;
+  }
+
+  get isUnsafe(): boolean {
+    return !this.connection.isDefensive;
+  }
 
   checkNotBusy(allowsIterators = true): void {
     if (this.isBusy || (!allowsIterators && this.iterators.size > 0))

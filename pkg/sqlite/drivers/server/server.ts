@@ -2,7 +2,6 @@ import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
 import type { ConnectionOptions } from "../../session/types.js";
 import { closedError } from "../../thread.js";
-import type { SqlParams } from "../../values.js";
 import type {
   DriverCalls,
   DriverPass,
@@ -47,8 +46,10 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     this.#sessions.set(handle, session);
   }
 
-  execute(handle: number, sql: string, params: SqlParams): Promise<SessionResponse> {
-    return this.#session(handle).execute(sql, params).finally(this.#deps.afterStatement);
+  execute(...[handle, ...args]: Parameters<DriverCalls["execute"]>): Promise<SessionResponse> {
+    return this.#session(handle)
+      .execute(...args)
+      .finally(this.#deps.afterStatement);
   }
 
   async executeAs(

@@ -7,6 +7,7 @@ import { type Control, parseControl } from "../../session/control.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import type { ConnectionOptions, ConnectionResult, SavedTransaction } from "../../session/types.js";
 import { classify } from "../../sql/classify.js";
+import type { TimeZone } from "../../time-zone.js";
 import type { SqlParams } from "../../values.js";
 import { unknownOutcome } from "../errors.js";
 import type {
@@ -54,7 +55,8 @@ export class DriverSession implements LockHolder {
     });
   }
 
-  execute(sql: string, params: SqlParams): Promise<SessionResponse> {
+  execute(sql: string, params: SqlParams, zone?: TimeZone): Promise<SessionResponse> {
+    this.#connection.zone = zone;
     const { request } = this;
     return this.#respond(() =>
       request?.isRepeated ? this.#repeat(sql, params, request) : this.#execute(sql, params),
