@@ -14,9 +14,13 @@ export function admitByTerm(
   return writes.filter((write) => {
     const required = write.routing?.term;
     if (required === undefined || (isLeader && required === term)) return true;
-    const message = `the write was not applied: this node is not the leader of term ${required}`;
-    const hint = "leave this work to the current leader";
-    write.onResult({ refused: new ReplicationError("NOT_LEADER", message, { hint }) });
+    write.onResult({ refused: notLeaderOf(required) });
     return false;
   });
+}
+
+export function notLeaderOf(term: number): ReplicationError {
+  const message = `the write was not applied: this node is not the leader of term ${term}`;
+  const hint = "leave this work to the current leader";
+  return new ReplicationError("NOT_LEADER", message, { hint });
 }

@@ -5,7 +5,10 @@ import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { CoreView } from "./effects.js";
 import type { Write } from "./tickets.js";
 
-export type GatedWrite = Pick<Write, "kind" | "payload" | "claim" | "isRetry" | "onResult">;
+export type GatedWrite = Pick<
+  Write,
+  "kind" | "payload" | "routing" | "claim" | "isRetry" | "onResult"
+>;
 
 export interface GateHost {
   readonly log: Pick<LogStore, "firstIndex" | "last" | "read" | "outline">;

@@ -12,7 +12,7 @@ export type WithReaders = <T>(
 
 /** What a connection needs of its node. */
 export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
-  readonly replicator: Pick<AnyReplicator, "order" | "onEvent">;
+  readonly replicator: Pick<AnyReplicator, "order" | "onEvent" | "leaderId" | "nodeId">;
   readonly sender: Sender;
   readonly random: Random;
   readonly commitTimeoutMs: number;

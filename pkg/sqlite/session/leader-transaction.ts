@@ -1,4 +1,5 @@
 import { deferred } from "../../base/index.js";
+import { notLeaderOf } from "../../replication/driver/term-fence.js";
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay } from "../../runtime/index.js";
@@ -53,6 +54,7 @@ export class LeaderTransaction {
     const deadlineMs = clock.monotonicMs() + this.#timeoutMs;
     for (;;) {
       if (this.#isCancelled || signal?.aborted) throw lostTransaction("its caller cancelled it");
+      this.#checkTerm();
       const id = Buffer.from(random.bytes(12)).toString("base64");
       this.#id = id;
       this.#keepAlive(id);
@@ -112,6 +114,15 @@ export class LeaderTransaction {
     this.#isCancelled = true;
     this.#cancelKeepalive?.();
     this.#release();
+  }
+
+  /** The fence would refuse the commit. Until then, the transaction would hold another leader's lock. */
+  #checkTerm(): void {
+    const { replicator } = this.#deps;
+    const { term } = this.#options;
+    if (term === undefined) return;
+    const leaderId = replicator.leaderId();
+    if (leaderId !== null && leaderId !== replicator.nodeId()) throw notLeaderOf(term);
   }
 
   #longCall(options: CommandOptions): LongCall {

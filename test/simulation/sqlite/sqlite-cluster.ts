@@ -17,6 +17,7 @@ import type { CommandOptions } from "../../../pkg/state-machine/replicated-state
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
 import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
+import { drainMicrotasks } from "../../harness/microtasks.js";
 import { configOf, SimNode } from "../../support/sim-node.js";
 import { SimWriter } from "./sim-writer.js";
 
@@ -94,7 +95,7 @@ function destroyAll(): void {
 
 /** SQLite nodes with simulated time, network and logs. */
 export class SqliteCluster {
-  readonly time = new VirtualTime();
+  readonly time = new VirtualTime({ settle: drainMicrotasks });
   readonly world: SimWorld;
   readonly members: SqliteMember[];
   readonly #directory = mkdtempSync(path.join(tmpdir(), "sqlite-simulation-"));

@@ -1,4 +1,5 @@
 import { invariant } from "../../../base/index.js";
+import { isFenced } from "../../../replication/driver/term-fence.js";
 import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { SQLITE_LIMITS } from "../../limits.js";
@@ -142,13 +143,21 @@ function startNext(step: GateStep): void {
     if (at >= 0 || lifecycle.name !== "draining" || nowMs < lifecycle.lockUntilMs) return;
     discard(step, "the leader stopped");
   }
-  if (state.waiters.size > 0 && (state.turn === "lock" || queue.length === 0)) {
+  if (state.waiters.size > 0 && (queue.length === 0 || mayPassQueue(state))) {
     state.turn = "group";
     grant(step);
   } else if (queue.length > 0 && state.pace !== "gathering") {
     state.turn = "lock";
     execute(step, takeGroup(step));
   }
+}
+
+/** WG-8: the caller of a fenced write may have gone, and the waiter may be its successor. */
+function mayPassQueue({ turn, waiters, queue }: GateStep["state"]): boolean {
+  const [waiter] = waiters.values();
+  if (turn !== "lock" || waiter === undefined) return false;
+  const fenced = queue.find(({ write }) => isFenced(write));
+  return fenced === undefined || fenced.arrivedMs > waiter.deadlineMs - waiter.request.waitMs;
 }
 
 function onTimer(step: GateStep, name: TimerName): void {
