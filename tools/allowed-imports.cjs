@@ -25,6 +25,7 @@ module.exports = {
   "pkg/threads": "runtime runtime/node replication",
   "pkg/state-machine": "runtime runtime/node replication threads",
   "pkg/sqlite": "runtime runtime/node replication threads state-machine",
+  "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
   "pkg/hrana": "runtime replication/{errors,client/member-calls} sqlite admin",
   "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
@@ -67,8 +68,9 @@ module.exports = {
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
     sqlite/sql/tokens wiring storage database/{transfer,frontend,backup,wiring}
     cmd/{exit-codes,check-files}`,
+  "cmd/run": "runtime runtime/node replication config data-dir supervisor wiring cmd/exit-codes",
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
-    database/server cmd/{exit-codes,nornicctl}`,
+    database/server cmd/{exit-codes,nornicctl,run}`,
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.

@@ -54,6 +54,8 @@ export const AREAS = [
   ["pkg/hrana/", ["sqlite", "hrana"]],
   ["pkg/sqlite/", SQLITE],
   ["pkg/wiring/sqlite/", SQLITE],
+  ["pkg/supervisor/", ["supervisor", "sqlite/run"]],
+  ["cmd/run/", ["sqlite/run"]],
   ["pkg/backup/", ["backup/", "test/guarantees/", "test/compat/released-"]],
   // These have few tests that run without a process.
   ["pkg/wiring/", [...LIBRARY, "test/integration/library/"]],

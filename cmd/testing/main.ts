@@ -4,11 +4,15 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../pkg/base/message-of.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
-import { startTestServer, type TestServer } from "./index.js";
+import type { TestServer } from "./index.js";
 import { freePorts, isFree } from "./launcher/free-ports.js";
 
-const HELP = `usage: nornic-replication cluster [options] [SCRIPT]
+const HELP = `usage: nornic-replication run [options] -- COMMAND…
+       nornic-replication cluster [options] [SCRIPT]
        nornic-replication [options]
+
+"run" starts this machine's member of a replicated SQLite database, and runs an application on it.
+See run --help for its options.
 
 "cluster" runs your program as several nodes on this machine, in any mode, and injects faults.
 See cluster --help for its options.
@@ -16,7 +20,7 @@ See cluster --help for its options.
   nornic-replication cluster app.mjs       three Raft nodes, with PORT set to 8080, 8081 and 8082
   nornic-replication cluster kill leader   in another terminal: cause a failover
 
-Without "cluster", it runs a local graph database for evaluation and tests, until Ctrl-C, and
+Without either, it runs a local graph database for evaluation and tests, until Ctrl-C, and
 prints the Bolt URL for Neo4j drivers, then the HTTP URL.
 
   --data DIR        keep the data in DIR (default: a temporary directory, deleted on exit)
@@ -26,7 +30,8 @@ prints the Bolt URL for Neo4j drivers, then the HTTP URL.
   --http-port PORT  default: 7474, or a free port if that is in use
   --version         print the version
 
-Both are for development. In production, run your own program or nornicd.
+"cluster" and this database are for development. In production, use "run", your own program
+or nornicd.
 `;
 
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */
@@ -77,6 +82,7 @@ async function portOr(given: number | undefined, defaultPort: number): Promise<n
 
 async function start(options: CliOptions): Promise<TestServer> {
   const { data: dataDir, snapshot, nodes } = options;
+  const { startTestServer } = await import("./index.js");
   if (nodes !== undefined) return startTestServer({ nodes, dataDir, snapshot });
   const boltPort = await portOr(options.boltPort, 7687);
   const httpPort = await portOr(options.httpPort, 7474);
@@ -89,6 +95,10 @@ function fail(code: number, error: unknown): never {
 }
 
 async function main(): Promise<void> {
+  if (process.argv[2] === "run") {
+    const { runCommand } = await import("../run/command.js");
+    process.exit(await runCommand(process.argv.slice(3)));
+  }
   if (process.argv[2] === "cluster") {
     const { clusterCommand } = await import("./cluster/command.js");
     process.exit(await clusterCommand(process.argv.slice(3)));

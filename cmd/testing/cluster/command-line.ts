@@ -16,6 +16,8 @@ const OPTIONS = {
   "bolt-port": STRING,
   "sql-port": STRING,
   "cluster-port": STRING,
+  run: { type: "boolean" },
+  instances: STRING,
   help: { type: "boolean", short: "h" },
 } as const;
 

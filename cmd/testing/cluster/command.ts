@@ -21,6 +21,9 @@ open its node with { env: process.env }.
   --primary-region R   in multi_region: eu or us commits all writes (default: eu for SQLite and
                        state machines; the graph runs active-active)
   --join N             run only node N, which joins the running Raft cluster
+  --run                run your program as "nornic-replication run" does: only on the leader, and
+                       again after a failure; requires NORNICDB_SQLITE_FILE
+  --instances one|all  with --run: as the option of "run"
   --data-dir DIR       default: ./data/cluster, ./data/pair, ./data/regions or ./data/single
   --port PORT          the variable PORT of your program (default: 8080)
   --http-port PORT     HTTP, or the admin listener of your program (default: 7474)

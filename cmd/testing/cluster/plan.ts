@@ -1,6 +1,7 @@
 /** Derives the nodes, their ports and their settings from the command line. */
 
 import path from "node:path";
+import { fileURLToPath } from "node:url";
 import {
   type Environment,
   freePorts,
@@ -39,15 +40,16 @@ export interface PlannedNode {
 export interface Plan {
   readonly topology: Topology;
   readonly dataDir: string;
+  /** Each node's command is `nornic-replication run`, which adds the preload itself. */
+  readonly isSupervised: boolean;
   /** The nodes that this launcher runs. */
   readonly nodes: readonly PlannedNode[];
 }
 
 /** @throws UsageError */
-export async function planCluster(
-  { flags, command }: CommandLine,
-  env: NodeJS.ProcessEnv,
-): Promise<Plan> {
+export async function planCluster(line: CommandLine, env: NodeJS.ProcessEnv): Promise<Plan> {
+  const { flags } = line;
+  const command = commandOf(line);
   const { ids, topology } = layoutOf(modeOf(flags, env), flags);
   if (flags.port !== undefined && command.length === 0)
     throw new UsageError("--port: applies to your own program; for nornicd, use --http-port");
@@ -101,7 +103,18 @@ export async function planCluster(
     };
   });
   const dataDir = path.resolve(flags["data-dir"] ?? DATA_DIRS[topology.mode]);
-  return { topology, dataDir, nodes: flags.join ? nodes.slice(-1) : nodes };
+  const isSupervised = flags.run === true;
+  return { topology, dataDir, isSupervised, nodes: flags.join ? nodes.slice(-1) : nodes };
+}
+
+function commandOf({ flags, command }: CommandLine): readonly string[] {
+  const { run, instances } = flags;
+  if (!run && instances !== undefined) throw new UsageError("--instances: requires --run");
+  if (!run) return command;
+  if (command.length === 0) throw new UsageError("--run: requires a script, or a command after --");
+  const program = fileURLToPath(new URL("./nornic-replication.js", import.meta.url));
+  const options = instances === undefined ? [] : ["--instances", instances];
+  return [process.execPath, program, "run", ...options, "--", ...command];
 }
 
 function modeOf(flags: Flags, env: NodeJS.ProcessEnv): Mode {

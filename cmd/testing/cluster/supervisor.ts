@@ -121,9 +121,10 @@ export class Supervisor implements Controlled {
   async #start(id: string): Promise<void> {
     const { command } = this.#planned(id);
     if (command.length === 0) return this.#startServer(id);
+    const ofLinks = this.#links.environmentOf(id);
     const environment = {
       ...this.#cluster.environmentOf(id),
-      ...withPreload(this.#links.environmentOf(id)),
+      ...(this.#plan.isSupervised ? ofLinks : withPreload(ofLinks)),
       NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
       NORNIC_TRIAL: "1",
     };

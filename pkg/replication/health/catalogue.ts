@@ -130,6 +130,10 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     ...CRITICAL,
     remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",
   },
+  application_unassigned: {
+    ...ERROR,
+    remedy: "start a voter with nornic-replication run, then run nornicctl transfer-leader ID",
+  },
   backup_failing: { ...ERROR, remedy: "check the backup's volume or bucket, and its credentials" },
   secret_not_loaded: {
     ...ERROR,
@@ -154,6 +158,10 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   standby_not_in_sync: { ...DEGRADED, remedy: "if this persists, run nornicctl explain lag" },
   region_unreachable: { ...DEGRADED, remedy: "start or reconnect it" },
+  application_unstable: {
+    severity: "degraded",
+    remedy: "correct the error that the command printed, and restart this member",
+  },
   backup_pending: {
     severity: "degraded",
     remedy: "if this persists, check the backup's volume or bucket",

@@ -24,7 +24,9 @@ export interface ApplicationSettings {
  * The settings of the node behind `sqlite_file`, with absolute paths.
  * @throws ConfigError with every invalid setting
  */
-export function applicationSettings(env: Environment): ApplicationSettings {
+export function applicationSettings(
+  env: Environment,
+): ApplicationSettings & { readonly isLogLevelSet: boolean } {
   const loaded = loadApplicationSettings({ env }, START_DIRECTORY);
   const { sqliteFile, dataDir } = loaded.config;
   if (sqliteFile === undefined)
@@ -44,6 +46,7 @@ export function applicationSettings(env: Environment): ApplicationSettings {
       isTrial: env.NORNIC_TRIAL === "1",
     },
     logger: loggerOf(loaded),
+    isLogLevelSet: loaded.origins.get("log.level")?.source !== "default",
     sharesBarriers: loaded.origins.get("cluster.read_consistency")?.source === "default",
     warnings,
   };

@@ -69,6 +69,16 @@ it.each(["standalone", "ha_standby", "raft"] as const)(
   },
 );
 
+it("run loads neither the graph, the launcher nor the simulator", async () => {
+  const { flags, loaded } = recordModules();
+  const program = path.join(ROOT, "dist/cmd/testing/main.js");
+  const env = { NORNICDB_SQLITE_FILE: path.join(testDirectory(), "app.db") };
+  const { code, err } = await runNode([...flags, program, "run", "--", "true"], env);
+  expect(code, err).toBe(0);
+  expect(loaded()).toContain("pkg/supervisor/supervisor.ts");
+  expect(loaded().filter((file) => /^pkg\/(database|storage|simulation)\//.test(file))).toEqual([]);
+});
+
 it("a graph's first write loads neither the SQL engine nor the writer's own thread", async () => {
   const { flags, loaded } = recordModules();
   const program = `

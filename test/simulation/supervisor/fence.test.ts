@@ -18,7 +18,7 @@ describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
     return { cluster, leader, fenced: () => leader.connect({ write: { term } }) };
   }
 
-  it("SV-1 a deposed session neither writes, commits nor takes its successor's lock", async () => {
+  it("RN-1 a deposed session neither writes, commits nor takes its successor's lock", async () => {
     const { cluster, leader, fenced } = await start();
     const open = fenced();
     await cluster.run(runAll(open, "BEGIN IMMEDIATE", insert("open")));

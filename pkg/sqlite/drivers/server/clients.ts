@@ -1,5 +1,4 @@
 import { once } from "../../../base/index.js";
-import type { ApplyOptions } from "../../../replication/replicator.js";
 import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import { invalid } from "../../errors.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
@@ -60,7 +59,7 @@ interface Entry extends Client {
 export class LocalClients {
   readonly #deps: ClientsDeps;
   readonly #entries = new Set<Entry>();
-  readonly #launches = new Map<string, { launch: Launch; write: ApplyOptions | undefined }>();
+  readonly #launches = new Map<string, { launch: Launch; write: ServerDeps["write"] }>();
   #cancelProbes: Cancel | undefined;
 
   constructor(deps: ClientsDeps) {
@@ -68,7 +67,7 @@ export class LocalClients {
   }
 
   /** @param write - the options of every write of the launch, such as its term */
-  launch(write?: ApplyOptions): Launch {
+  launch(write?: ServerDeps["write"]): Launch {
     const id = Buffer.from(this.#deps.random.bytes(12)).toString("hex");
     const launch: Launch = {
       env: { ...this.#deps.env, [LAUNCH_VARIABLE]: id },

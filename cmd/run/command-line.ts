@@ -1,0 +1,57 @@
+import { parseArgs } from "node:util";
+import { parseDurationMs } from "../../pkg/base/duration.js";
+
+export const HELP = `usage: nornic-replication run [options] -- COMMAND…
+
+Starts this machine's member of a replicated SQLite database, and then runs COMMAND, whose
+better-sqlite3 or sqlite3 opens that database in place of NORNICDB_SQLITE_FILE. A command that
+fails is restarted. The member's settings are the usual NORNICDB_ variables.
+
+  --instances one|all      run COMMAND only on the leader (default), or on every member
+  --stop-timeout DURATION  how long COMMAND may take to stop, before SIGKILL (default: 10s)
+  --once                   run COMMAND once through this machine's running member, and exit
+                           with its status; for migrations and scripts
+
+  NORNICDB_SQLITE_FILE=./app.db nornic-replication run -- node app.js
+`;
+
+const OPTIONS = {
+  instances: { type: "string" },
+  "stop-timeout": { type: "string" },
+  once: { type: "boolean" },
+  help: { type: "boolean", short: "h" },
+} as const;
+
+export interface RunOptions {
+  readonly command: readonly string[];
+  readonly instances: "one" | "all";
+  readonly stopTimeoutMs: number;
+  readonly isOnce: boolean;
+}
+
+/**
+ * @returns undefined for `--help`
+ * @throws Error for invalid arguments
+ */
+export function parseRunOptions(args: readonly string[]): RunOptions | undefined {
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  const command = args.slice(end + 1);
+  const own = { args: args.slice(0, end), options: OPTIONS };
+  // Only the lenient parser gets past the options of a command that lacks its `--`.
+  const [stray] = parseArgs({ ...own, strict: false }).positionals;
+  if (stray !== undefined)
+    throw new Error(`Unexpected argument ${stray}: put -- before the command`);
+  const { values } = parseArgs(own);
+  if (values.help) return undefined;
+  if (!command[0])
+    throw new Error("Missing command after --. For a member without one, use nornicd sqlite");
+  const { instances = "one", "stop-timeout": timeout = "10s", once: isOnce = false } = values;
+  if (instances !== "one" && instances !== "all")
+    throw new Error(`--instances: expected one or all; got ${instances}`);
+  if (isOnce && values.instances !== undefined)
+    throw new Error("--instances: --once runs the command on this machine only");
+  const stopTimeoutMs = parseDurationMs(timeout);
+  if (stopTimeoutMs === undefined)
+    throw new Error(`--stop-timeout: expected a duration such as 30s; got ${timeout}`);
+  return { command, instances, stopTimeoutMs, isOnce };
+}

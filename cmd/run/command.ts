@@ -1,0 +1,44 @@
+/** `nornic-replication run`. It loads neither the graph, the launcher nor the simulator. */
+
+import { messageOf } from "../../pkg/base/message-of.js";
+import { ConfigError, renderProblems } from "../../pkg/config/index.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
+import { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import { EXIT } from "../exit-codes.js";
+import { HELP, parseRunOptions, type RunOptions } from "./command-line.js";
+import { runOnce } from "./run-once.js";
+
+/** @returns the exit code */
+export async function runCommand(args: readonly string[]): Promise<number> {
+  let options: RunOptions | undefined;
+  try {
+    options = parseRunOptions(args);
+  } catch (error) {
+    return fail(EXIT.usage, `${messageOf(error)}; see run --help`);
+  }
+  if (options === undefined) {
+    process.stdout.write(HELP);
+    return EXIT.ok;
+  }
+  try {
+    const settings = applicationSettings(process.env);
+    if (options.isOnce) return await runOnce(options, settings);
+    const { runMember } = await import("./run-member.js");
+    return await runMember(options, settings);
+  } catch (error) {
+    if (error instanceof ConfigError)
+      return fail(EXIT.configuration, renderProblems(error.problems));
+    if (!(error instanceof ReplicationError)) return fail(EXIT.failed, messageOf(error));
+    const { hint, field } = error.details;
+    // A service manager does not restart after a configuration error, and this address may come up late.
+    const isSetting = error.code === "INVALID" && field !== "NORNICDB_CLUSTER_BIND_ADDR";
+    const text = hint === undefined ? error.message : `${error.message}; ${hint}`;
+    return fail(isSetting ? EXIT.configuration : EXIT.failed, text);
+  }
+}
+
+function fail(code: number, text: string): number {
+  writeStandardError(`nornic-replication: ${text}\n`);
+  return code;
+}

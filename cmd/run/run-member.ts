@@ -1,0 +1,101 @@
+import type { Config } from "../../pkg/config/index.js";
+import { ReplicationError } from "../../pkg/replication/errors.js";
+import type { Logger } from "../../pkg/runtime/index.js";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
+import { Supervisor } from "../../pkg/supervisor/supervisor.js";
+import { type HostedNode, hostApplicationNode } from "../../pkg/wiring/sqlite/application-node.js";
+import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import { EXIT } from "../exit-codes.js";
+import type { RunOptions } from "./command-line.js";
+import { CommandInstance } from "./instance.js";
+import { handleSignals } from "./signals.js";
+
+/** As in `nornicd`. */
+const CLOSE_TIMEOUT_MS = 10_000;
+
+/** The node's default logger omits starts, and prints each warning only once. */
+const PLAIN_LOGGER: Logger = {
+  log: (_level, event, message) =>
+    writeStandardError(`nornic-replication: [${event}] ${message}\n`),
+  child: () => PLAIN_LOGGER,
+};
+
+/**
+ * Runs the node and supervises the command, until a signal, the command's success or a failure of the
+ * node.
+ * @returns the exit code
+ * @throws Error if the node cannot start
+ */
+export async function runMember(
+  { command, instances, stopTimeoutMs }: RunOptions,
+  settings: ReturnType<typeof applicationSettings>,
+): Promise<number> {
+  const { config, isLogLevelSet } = settings;
+  const logger = isLogLevelSet ? settings.logger : PLAIN_LOGGER;
+  if (instances === "one") checkSinglePrimary(config);
+  let instance: CommandInstance | undefined;
+  let supervisor: Supervisor | undefined;
+  // Until the node exists, it has nothing to hand over, and may be waiting for its directory's lock.
+  handleSignals({
+    stop: (signal) => (supervisor ? supervisor.stop(signal) : process.exit(EXIT.ok)),
+    kill: () => supervisor?.kill(),
+    forward: (signal) => instance?.signal(signal),
+  });
+  const hosted = await hostApplicationNode(settings, { isSupervised: true });
+  const started = new Supervisor({
+    node: hosted.node,
+    instances,
+    stopTimeoutMs,
+    logger,
+    clock: systemClock,
+    timers: systemTimers,
+    hasAutomaticFailover: config.mode !== "ha_standby" || config.ha.autoFailover,
+    start: (term) => (instance = new CommandInstance(hosted, command, term)),
+  });
+  supervisor = started;
+  const code = await supervise(hosted, started).catch(async (error: unknown) => {
+    // The cause of a failed start matters more than its consequences.
+    await hosted.close().catch(() => {});
+    throw error;
+  });
+  started.stop("SIGTERM");
+  await started.stopped;
+  setTimeout(() => {
+    const text = `Shutdown timed out after ${CLOSE_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`;
+    logger.log("error", "stop_forced", text);
+    process.exit(EXIT.internal);
+  }, CLOSE_TIMEOUT_MS);
+  await hosted.close();
+  return code;
+}
+
+/** @throws Error if the database cannot be set up */
+function supervise({ node, ready }: HostedNode, supervisor: Supervisor): Promise<number> {
+  let isReady = false;
+  return new Promise((resolve, reject) => {
+    void supervisor.stopped.then(() => resolve(EXIT.ok));
+    ready
+      .then(() => {
+        isReady = true;
+        supervisor.start();
+      })
+      .catch(reject);
+    node.replicator.onEvent((event) => {
+      if (event.kind !== "state") return;
+      // A node also stops when its start fails, which `ready` then explains.
+      if (event.state === "failed" || (event.state === "stopping" && isReady))
+        resolve(EXIT.internal);
+    });
+  });
+}
+
+function checkSinglePrimary({ mode, ha }: Config): void {
+  if (mode !== "ha_standby" || ha.arbiter !== "peer" || ha.partitionPolicy !== "availability")
+    return;
+  throw new ReplicationError(
+    "INVALID",
+    "with cluster.ha.partition_policy: availability, a partition can leave two primaries, and each would run the command",
+    { hint: "set it to consistency and add a witness, or pass --instances all" },
+  );
+}

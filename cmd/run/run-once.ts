@@ -1,0 +1,65 @@
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { localSocket } from "../../pkg/data-dir/layout.js";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
+import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
+import { codeOf } from "../../pkg/runtime/node/system-error.js";
+import {
+  type ApplicationSettings,
+  clientEnvironment,
+} from "../../pkg/wiring/sqlite/application-settings.js";
+import { EXIT } from "../exit-codes.js";
+import type { RunOptions } from "./command-line.js";
+import { handleSignals } from "./signals.js";
+import { describeExit, startCommand } from "./start-command.js";
+
+/** A script may run `--once` right after it has started the member. */
+const NODE_WAIT = { pollMs: 100, pollsMax: 50 };
+/** As in a shell. */
+const STATUS = { notExecutable: 126, notFound: 127, signalBase: 128 };
+
+/** @returns the command's exit status */
+export async function runOnce(
+  { command, stopTimeoutMs }: RunOptions,
+  settings: ApplicationSettings,
+): Promise<number> {
+  const { dataDir } = settings.config;
+  if (!(await awaitNode(localSocket(settings.config)))) {
+    writeStandardError(
+      `nornic-replication: The command was not run, because no node runs in ${dataDir}; use the settings and the directory of a running member\n`,
+    );
+    return EXIT.unreachable;
+  }
+  const kill = (): void => processes.signal("SIGKILL");
+  handleSignals({
+    kill,
+    forward: (signal) => processes.signal(signal),
+    stop(signal) {
+      processes.signal(signal);
+      setTimeout(kill, stopTimeoutMs);
+    },
+  });
+  const processes = startCommand(command, clientEnvironment(settings));
+  const exit = await processes.exited;
+  setTimeout(kill, stopTimeoutMs);
+  await processes.gone;
+  if ("code" in exit) return exit.code;
+  if ("signal" in exit) return STATUS.signalBase + constants.signals[exit.signal];
+  writeStandardError(`nornic-replication: The command ${describeExit(exit)}\n`);
+  return exit.error.code === "ENOENT" ? STATUS.notFound : STATUS.notExecutable;
+}
+
+/** @throws Error if this user may not open the socket */
+async function awaitNode(socket: string): Promise<boolean> {
+  for (let polls = 0; polls < NODE_WAIT.pollsMax; polls += 1) {
+    try {
+      (await connectLocal(socket)).destroy();
+      return true;
+    } catch (error) {
+      if (codeOf(error) === "EACCES")
+        throw new Error(`this user may not open ${socket}: run the command as the node's user`);
+    }
+    await sleep(NODE_WAIT.pollMs);
+  }
+  return false;
+}

@@ -1,0 +1,19 @@
+import { type ProcessExit, ProcessGroup } from "../../pkg/runtime/node/process-group.js";
+
+/** Starts the command with the preload, which every Node.js process below it inherits. */
+export function startCommand(
+  command: readonly string[],
+  variables: Readonly<Record<string, string>>,
+): ProcessGroup {
+  const env = { ...process.env, ...variables };
+  const preload = `--import ${new URL("./register.js", import.meta.url)}`;
+  const NODE_OPTIONS = `${preload} ${env.NODE_OPTIONS ?? ""}`.trim();
+  return new ProcessGroup(command, { ...env, NODE_OPTIONS });
+}
+
+/** Continues a sentence whose subject is the command. */
+export function describeExit(exit: ProcessExit): string {
+  if ("code" in exit) return `exited with code ${exit.code}`;
+  if ("signal" in exit) return `was ended by ${exit.signal}`;
+  return `could not be started (${exit.error.message})`;
+}

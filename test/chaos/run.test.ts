@@ -1,0 +1,149 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { nodeEnvironment, type Topology } from "../../cmd/testing/launcher/index.js";
+import { NORNICD } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { checkLedger, isRunning, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
+import { until } from "../harness/until.js";
+import { scratchDirectory } from "../support/sqlite/cluster.js";
+import { NetworkLab } from "./support/network-lab.js";
+
+const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
+const MINUTES = Number(process.env.CHAOS_MINUTES ?? 10);
+/** From a kill to the first write of the successor, without the application's own start. */
+const FAILOVER_MS = 5_000;
+
+const LAYOUTS: Record<string, { readonly ids: readonly string[]; readonly topology: Topology }> = {
+  standalone: { ids: ["a"], topology: { mode: "standalone" } },
+  ha_standby: {
+    ids: ["a", "b", "witness"],
+    topology: { mode: "ha_standby", members: ["a", "b"], witness: "witness" },
+  },
+  raft: { ids: ["a", "b", "c"], topology: { mode: "raft", voters: ["a", "b", "c"] } },
+  multi_region: {
+    ids: ["eu1", "eu2", "eu3", "us1"],
+    topology: {
+      mode: "multi_region",
+      regions: { eu: ["eu1", "eu2", "eu3"], us: ["us1"] },
+      primaryRegion: "eu",
+    },
+  },
+};
+
+/** Each member runs in a network namespace of its own. */
+async function deploy(mode: string, settings = {}) {
+  const { ids, topology } = LAYOUTS[mode];
+  const lab = await NetworkLab.create(ids.length);
+  onTestFinished(() => lab[Symbol.asyncDispose]());
+  const addressOf = (id: string) => `${lab.hosts[ids.indexOf(id)].address}:7688`;
+  const all = ids.map((id, at) => {
+    const env = {
+      ...nodeEnvironment(topology, id, scratchDirectory(), addressOf),
+      ...(mode !== "standalone" && { NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane" }),
+      ...(mode === "ha_standby" && { NORNICDB_CLUSTER_HA_SYNC_MODE: "semi_sync" }),
+      NORNICDB_ADMIN_ADDR: "127.0.0.1:7474",
+      ...settings,
+    };
+    return new Machine(env, {}, lab.hosts[at].wrapper);
+  });
+  const witness = all[ids.indexOf("witness")];
+  witness?.node([NORNICD], { NORNICDB_SQLITE_FILE: undefined, NORNICDB_ADMIN_ADDR: undefined });
+  const machines = all.filter((one) => one !== witness);
+  for (const machine of machines) machine.run(LEDGER);
+  const ports = await Promise.all(machines.map((_, at) => lab.forward(at, 7474)));
+  const isHealthy = async (port: number): Promise<boolean> => {
+    const health = await (await fetch(`http://127.0.0.1:${port}/health`)).json();
+    return health.replication.problems.every(({ severity }) => severity === "warning");
+  };
+  /** Waits until the deployment survives a failure, and returns the active machine. */
+  const settled = async (): Promise<Machine> => {
+    await nextWriter(machines);
+    const holds = async () => (await Promise.all(ports.map(isHealthy))).every(Boolean);
+    await until("all members are healthy", holds, 1_200);
+    return nextWriter(machines);
+  };
+  return { lab, machines, settled };
+}
+
+type Deployment = Awaited<ReturnType<typeof deploy>>;
+
+/** Each starts a fault on the active machine, and returns the function that ends it. */
+const FAULTS: Record<string, (deployment: Deployment, active: Machine) => () => unknown> = {
+  kill(_deployment, active) {
+    const { pid } = active.instance;
+    active.current.child.kill("SIGKILL");
+    process.kill(pid, "SIGKILL");
+    return () => active.run(LEDGER);
+  },
+  suspension(_deployment, active) {
+    const signal = (name: NodeJS.Signals) => {
+      process.kill(active.instance.pid, name);
+      active.current.child.kill(name);
+    };
+    signal("SIGSTOP");
+    return () => signal("SIGCONT");
+  },
+  partition({ lab, machines }, active) {
+    const at = machines.indexOf(active);
+    lab.split(
+      [at],
+      [...lab.hosts.keys()].filter((other) => other !== at),
+    );
+    return () => lab.healAll();
+  },
+};
+
+describe.each(Object.keys(LAYOUTS))("%s", requires("namespaces"), (mode) => {
+  it("one instance serves through crashes and machine faults, and no write is lost", async () => {
+    const deployment = await deploy(mode);
+    const { machines, settled } = deployment;
+    const crashed = await settled();
+    const first = crashed.instance.pid;
+    process.kill(first, "SIGKILL");
+    await until("the command has restarted", async () => crashed.instance.pid !== first);
+    expect(await settled()).toBe(crashed);
+    const pauses: Record<string, number[]> = {};
+    for (let round = 0; round < ROUNDS && machines.length > 1; round += 1) {
+      for (const [name, inject] of Object.entries(FAULTS)) {
+        const active = await settled();
+        const { pid } = active.instance;
+        const startMs = performance.now();
+        const heal = inject(deployment, active);
+        const successor = await nextWriter(machines.filter((one) => one !== active));
+        const pauseMs = Math.round(performance.now() - startMs - successor.instance.startMs);
+        pauses[name] = [...(pauses[name] ?? []), pauseMs];
+        heal();
+        await until("the former instance has ended", async () => !isRunning(pid));
+      }
+    }
+    await checkLedger(machines, await settled());
+    console.log(`${mode}: pauses in ms without the application's start: ${JSON.stringify(pauses)}`);
+    expect(Math.max(0, ...(pauses.kill ?? []))).toBeLessThan(FAILOVER_MS);
+  });
+});
+
+it.for(["raft", "ha_standby"])(
+  "a saturating load restarts no instance: %s",
+  requires("namespaces"),
+  async (mode) => {
+    const { machines, settled } = await deploy(mode, { PAUSE_MS: "0" });
+    const active = await settled();
+    const starts = () => machines.map(({ current }) => current.printed("started"));
+    const before = starts();
+    // One synchronous writer waits for each commit, so further writers fill the leader's queue.
+    const script = `const db = require("better-sqlite3")("app.db", { timeout: 60000 });
+      db.exec("CREATE TABLE IF NOT EXISTS load (n INTEGER PRIMARY KEY, v)");
+      const write = db.prepare("INSERT OR REPLACE INTO load VALUES (?, randomblob(4000))");
+      const read = db.prepare("SELECT sum(length(v)) FROM load").pluck();
+      for (let n = 0; ; n += 1) { write.run(n % 1000); if (n % 10 === 0) read.get(); }`;
+    const writers = [...machines, active, active].map((one) => one.once(["node", "-e", script]));
+    await sleep(MINUTES * 60_000);
+    expect(writers.map(({ child, err }) => child.exitCode ?? err)).toEqual(writers.map(() => ""));
+    await Promise.all(writers.map((one) => one.signal("SIGKILL")));
+    expect(starts()).toEqual(before);
+    expect(await nextWriter(machines)).toBe(active);
+    expect(active.current.printed("failed")).toEqual([]);
+    await checkLedger(machines, active);
+    console.log(`${mode}: ${active.current.lines.length} writes of the instance in ${MINUTES} min`);
+  },
+);

@@ -1,0 +1,127 @@
+import { deferred } from "../../../pkg/base/index.js";
+import { delay } from "../../../pkg/runtime/index.js";
+import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
+import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
+import type { Exit } from "../../../pkg/supervisor/core/state.js";
+import type { Instance } from "../../../pkg/supervisor/supervisor.js";
+import type { Machine, World } from "./world.js";
+
+export const FAILURE: Exit = { isSuccess: false, text: "exited with code 1" };
+export const SUCCESS: Exit = { isSuccess: true, text: "exited with code 0" };
+
+const HANDLE = {
+  isReadOnly: false,
+  mustExist: false,
+  isBlocking: true,
+  hasForeignKeys: true,
+  busyMs: 5_000,
+};
+
+/** An instance that keeps writing its number, through a driver's session, until it has exited. */
+export class SimInstance implements Instance {
+  readonly number: number;
+  readonly exited: Promise<Exit>;
+  readonly gone: Promise<void>;
+  readonly pendingCause = undefined;
+  readonly blockedMs = () => 0;
+  isSignalled = false;
+  isGone = false;
+  /** The last write of its handler for SIGTERM: undefined until that has ended. */
+  farewell: boolean | undefined;
+  readonly #exit = deferred<Exit>();
+  readonly #session: DriverSession;
+  readonly #deps;
+  #writing: Promise<unknown> = Promise.resolve();
+  #hasExited = false;
+  #settled: Promise<void> | undefined;
+
+  constructor(
+    readonly world: World,
+    readonly machine: Machine,
+    term: number | undefined,
+  ) {
+    const { random } = world;
+    this.number = world.instances.push(this);
+    this.#deps = { ...machine.member.connectionDeps, resolveMs: 15_000 };
+    this.#session = new DriverSession(this.#deps, new ThreadLock(this.#deps), HANDLE, { term });
+    this.exited = this.#exit.promise;
+    this.gone = this.exited.then(async () => {
+      await this.#sleep(random.pick([0, 0, 30]));
+      this.isGone = true;
+    });
+    void this.#run();
+  }
+
+  get isAlive(): boolean {
+    return !this.isGone && this.machine.member.system?.clock === this.#deps.clock;
+  }
+
+  exit(exit: Exit): void {
+    this.#hasExited = true;
+    this.#exit.resolve(exit);
+  }
+
+  signal(signal: string): void {
+    this.isSignalled = true;
+    this.world.trace?.(`${this.machine.name} instance ${this.number} gets ${signal}`);
+    if (signal === "SIGKILL") this.exit({ isSuccess: false, text: "was ended by SIGKILL" });
+    else if (!this.machine.ignoresSignals) void this.#shutDown();
+  }
+
+  fence(): Promise<void> {
+    this.#settled ??= this.#session.close();
+    return this.#settled;
+  }
+
+  /** Waits for the previous write, as a blocking driver does. */
+  write(suffix = ""): Promise<boolean> {
+    const result = this.#writing.then(() => !this.#hasExited && this.#write(suffix));
+    this.#writing = result;
+    return result;
+  }
+
+  async #shutDown(): Promise<void> {
+    await this.#sleep(this.world.random.pick([0, 50, 400]));
+    this.farewell = await this.write();
+    this.exit(SUCCESS);
+  }
+
+  async #run(): Promise<void> {
+    const { random } = this.world;
+    await this.#sleep(random.between(20, 200));
+    if (this.machine.isBroken) {
+      if (random.chance(1, 2)) await this.write();
+      this.exit(FAILURE);
+    }
+    while (!this.#hasExited) {
+      await this.write();
+      await this.#sleep(this.world.pauseMs());
+    }
+  }
+
+  async #write(suffix: string): Promise<boolean> {
+    const { world } = this;
+    world.writes += 1;
+    const id = world.writes;
+    const insert = `INSERT INTO writes (id, instance) VALUES (${id}, ${this.number})${suffix}`;
+    const statements = world.random.chance(1, 3) ? ["BEGIN", insert, "COMMIT"] : [insert];
+    try {
+      for (const sql of statements) await this.#execute(sql);
+    } catch (error) {
+      world.trace?.(`${this.machine.name} instance ${this.number} write ${id}: ${error}`);
+      await this.#execute("ROLLBACK").catch(() => {});
+      return false;
+    }
+    world.acknowledged.set(id, this);
+    return true;
+  }
+
+  async #execute(sql: string): Promise<void> {
+    const { value, state: _state, ...failure } = await this.#session.execute(sql, []);
+    if (value === undefined) throw new Error(JSON.stringify(failure));
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return delay(this.#deps.timers, ms);
+  }
+}

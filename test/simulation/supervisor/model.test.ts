@@ -1,0 +1,28 @@
+import { expect, it, onTestFinished } from "vitest";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { override } from "../accidents/override.js";
+import { runModel } from "./model.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);
+
+it.each(["raft", "pair", "primary region"] as const)(
+  "RN-1 RN-2 RN-4 RN-5 the core settles on one instance after any faults: %s",
+  (layout) => {
+    for (const seed of seeds(runsOf(2_000)))
+      expect(runModel(layout, seed), `seed ${seed}`).toEqual([]);
+  },
+);
+
+it.each([
+  ["a start without a fence", "write order", { fenceOf: () => undefined }],
+  ["a handover before the instance has ended", "planned stop", { mayClose: () => true }],
+  ["a takeover by a member whose command fails", "rotation", { mayTakeOver: () => true }],
+  ["a missing takeover", "availability", { mayTakeOver: () => false }],
+])("the model exposes %s", (_title, invariant, bug) => {
+  onTestFinished(override(SUPERVISOR_RULES, bug));
+  const isExposed = (seed: number) =>
+    runModel("raft", seed).some((one) => one.invariant === invariant);
+  expect(seeds(100).some(isExposed)).toBe(true);
+});

@@ -1,0 +1,336 @@
+/**
+ * The supervisor's core on a model of a cluster. A run costs milliseconds, so it can cover a quarter
+ * of an hour, and orders of events that real protocols rarely produce.
+ */
+
+import { type NodeTime, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
+import {
+  deadlineOf,
+  initialState,
+  type NodeView,
+  type Report,
+  type SupervisorEffect,
+  type SupervisorInput,
+} from "../../../pkg/supervisor/core/state.js";
+import { stepSupervisor } from "../../../pkg/supervisor/core/step.js";
+import { reportOf } from "../../../pkg/supervisor/core/takeover.js";
+import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
+import type { Layout } from "./world.js";
+
+const OPTIONS = { stopTimeoutMs: 10_000, limits: SUPERVISOR_LIMITS, rules: SUPERVISOR_RULES };
+const FAULTY_MS = 120_000;
+/** Enough for every member to fail in turn, after the longest backoffs that a run can reach. */
+const RECOVERY_MS = 300_000;
+const QUIET_MS = 120_000;
+const MEMBERS = {
+  raft: ["a", "b", "c"],
+  pair: ["a", "b"],
+  "primary region": ["eu1", "eu2", "eu3", "us1", "us2"],
+};
+
+interface Instance {
+  readonly term: number | undefined;
+  stage: "running" | "exited" | "gone" | "settled";
+  isSignalled: boolean;
+  isFenced: boolean;
+}
+
+/** One process of a member. */
+class Member {
+  readonly state = initialState();
+  readonly clock: NodeTime;
+  readonly hasCommand: boolean;
+  readonly isVoter: boolean;
+  instance: Instance | undefined;
+  /** What the member believes, which lags behind the cluster. */
+  known: { term: number; leaderId: string | null } = { term: 0, leaderId: null };
+  /** The term of its leader task. */
+  taskTerm: number | undefined;
+  isBroken = false;
+  isUp = true;
+  hasFailedRepeatedly = false;
+  #failedAtMs = Number.NEGATIVE_INFINITY;
+  #mustStop = false;
+  #cancelTimeout: (() => void) | undefined;
+
+  constructor(
+    readonly model: Model,
+    readonly id: string,
+  ) {
+    this.clock = model.time.clock();
+    this.hasCommand = !model.withoutCommand.has(id);
+    this.isVoter = !id.startsWith("us");
+    if (this.hasCommand) this.#surveyLater();
+  }
+
+  get view(): NodeView {
+    const { term, leaderId } = this.known;
+    const mayLead = this.isVoter && leaderId !== null && leaderId !== this.id;
+    return { nodeId: this.id, term, leaderId, mayLead };
+  }
+
+  get isServing(): boolean {
+    return this.isUp && this.instance?.stage === "running" && !this.instance.isSignalled;
+  }
+
+  setTask(term: number | undefined): void {
+    if (!this.hasCommand || term === this.taskTerm) return;
+    const previous = this.taskTerm;
+    this.taskTerm = undefined;
+    if (previous !== undefined) this.#input({ kind: "revoked" });
+    const { stage, isSignalled, isFenced } = this.instance ?? {};
+    if (stage === "running" && !(isSignalled && isFenced) && this.state.phase.name !== "stopped")
+      this.model.violate("overlap", `the instance of ${this.id} outlasts its leader task`);
+    this.taskTerm = term;
+    this.#failedAtMs = Number.NEGATIVE_INFINITY;
+    if (term !== undefined) this.#input({ kind: "granted", mandate: { term } });
+  }
+
+  stop(): void {
+    this.#mustStop = true;
+    this.#input({ kind: "stop", signal: "SIGTERM" });
+    this.clock.after(OPTIONS.stopTimeoutMs + 1_000, () =>
+      this.model.violate("planned stop", `${this.id} does not stop`),
+    );
+  }
+
+  exit(isSuccess: boolean, instance = this.instance): void {
+    if (instance?.stage !== "running") return;
+    instance.stage = "exited";
+    if (!instance.isSignalled && isSuccess) this.#mustStop = true;
+    else if (!instance.isSignalled) this.#failedAtMs = this.clock.monotonicMs();
+    this.#input({ kind: "exited", exit: { isSuccess, text: "" } });
+    this.hasFailedRepeatedly ||= this.state.failures >= SUPERVISOR_LIMITS.failuresMax;
+    this.#later([0, 30, 500], () => {
+      instance.stage = "gone";
+      this.#input({ kind: "gone" });
+    });
+  }
+
+  #later(delaysMs: readonly number[], run: () => void): void {
+    this.clock.after(this.model.random.pick(delaysMs), run);
+  }
+
+  #input(input: SupervisorInput): void {
+    const step = { ...this.#reading(), effects: [] };
+    stepSupervisor(step, input);
+    const deadlineMs = deadlineOf(this.state);
+    this.#cancelTimeout?.();
+    if (deadlineMs !== undefined)
+      this.#cancelTimeout = this.clock.after(deadlineMs - step.nowMs + 1, () =>
+        this.#input({ kind: "timeout" }),
+      );
+    for (const effect of step.effects) this.#perform(effect);
+  }
+
+  #reading() {
+    return { state: this.state, options: OPTIONS, nowMs: this.clock.monotonicMs() };
+  }
+
+  #perform(effect: SupervisorEffect): void {
+    const { model } = this;
+    const instance = this.instance as Instance;
+    if (effect.kind === "start") this.#start(effect.mandate.term);
+    else if (effect.kind === "signal") {
+      instance.isSignalled = true;
+      if (effect.signal === "SIGKILL" || model.random.chance(3, 4))
+        this.#later([0, 100, 400], () => this.exit(model.random.chance(1, 2), instance));
+    } else if (effect.kind === "fence") instance.isFenced = true;
+    else if (effect.kind === "settle")
+      this.#later([0, 0, 3_000], () => {
+        instance.stage = "settled";
+        this.#input({ kind: "settled" });
+      });
+    else if (effect.kind === "take over")
+      model.transfer(this, () => this.clock.soon(() => this.#input({ kind: "takeover ended" })));
+    else if (effect.kind === "stopped") {
+      if (!this.#mustStop) model.violate("availability", `${this.id} stops by itself`);
+      if (instance?.stage === "running" || instance?.stage === "exited")
+        model.violate("planned stop", `${this.id} closes before its instance has ended`);
+      model.restart(this);
+    }
+  }
+
+  #start(term: number | undefined): void {
+    const { model } = this;
+    if ((this.instance?.stage ?? "settled") !== "settled")
+      model.violate("overlap", `${this.id} starts before its last instance has settled`);
+    if (term === undefined || term !== this.taskTerm)
+      model.violate("write order", `${this.id} starts without the fence of its leader task`);
+    if (this.#mustStop) model.violate("planned stop", `${this.id} starts while it stops`);
+    if (this.clock.monotonicMs() - this.#failedAtMs < SUPERVISOR_LIMITS.restartMsMin)
+      model.violate("needless restart", `${this.id} restarts without backoff`);
+    const instance: Instance = { term, stage: "running", isSignalled: false, isFenced: false };
+    this.instance = instance;
+    model.starts += 1;
+    if (this.isBroken) this.#later([10, 300, 15_000], () => this.exit(false, instance));
+  }
+
+  /** Each member responds at a different time, so the reports may contradict each other. */
+  #surveyLater(): void {
+    const { model, clock } = this;
+    const { surveyMs, surveyTimeoutMs } = SUPERVISOR_LIMITS;
+    clock.after(surveyMs, () => {
+      if (this.state.mandate !== undefined) return this.#surveyLater();
+      const reports = new Map<string, Report | undefined>();
+      const durationMs = model.isFaulty ? model.random.between(2, surveyTimeoutMs) : 0;
+      for (const peer of model.members.values()) {
+        if (peer === this || (model.isFaulty && model.random.chance(1, 10))) continue;
+        const respond = () =>
+          reports.set(peer.id, peer.hasCommand ? reportOf(peer.#reading(), peer.view) : undefined);
+        if (model.isFaulty) peer.clock.after(model.random.below(durationMs), respond);
+        else if (peer.isUp) respond();
+      }
+      clock.after(durationMs, () => {
+        this.#input({ kind: "surveyed", survey: { view: this.view, reports } });
+        this.#surveyLater();
+      });
+    });
+  }
+}
+
+class Model {
+  readonly time = new VirtualTime();
+  readonly random;
+  readonly members = new Map<string, Member>();
+  readonly withoutCommand = new Set<string>();
+  readonly violations: { invariant: string; detail: string }[] = [];
+  isFaulty = true;
+  starts = 0;
+  term = 0;
+  #leader: Member | undefined;
+
+  constructor(layout: Layout, seed: number) {
+    const random = seededRandom(`supervisor-${layout}-${seed}`);
+    this.random = random;
+    Object.assign(this.time.trace, { note: () => {} });
+    const ids = layout === "raft" && random.chance(1, 5) ? [..."abcde"] : MEMBERS[layout];
+    for (const id of ids) if (random.chance(1, 5)) this.withoutCommand.add(id);
+    for (const id of ids) this.members.set(id, new Member(this, id));
+  }
+
+  violate(invariant: string, detail: string): void {
+    this.violations.push({ invariant, detail });
+  }
+
+  /** The leader stays as it is if the transfer fails. */
+  transfer(target: Member, onEnd: () => void): void {
+    this.time.after(this.random.between(5, 300), () => {
+      if (target.isUp && target !== this.#leader && !(this.isFaulty && this.random.chance(1, 4)))
+        this.#elect(target);
+      onEnd();
+    });
+  }
+
+  restart(member: Member): void {
+    member.isUp = false;
+    member.clock.halt();
+    if (member === this.#leader) this.#electLater();
+    this.time.after(this.random.pick([100, 5_000]), () => {
+      const next = new Member(this, member.id);
+      next.isBroken = member.isBroken;
+      next.known = { term: this.term, leaderId: this.#leader?.id ?? null };
+      this.members.set(member.id, next);
+    });
+  }
+
+  run(): void {
+    const { random } = this;
+    this.#electLater();
+    for (let count = random.between(1, 25); count > 0; count -= 1)
+      this.time.after(random.below(random.pick([20_000, FAULTY_MS])), () => this.#injectFault());
+    this.#advance(FAULTY_MS);
+    this.isFaulty = false;
+    this.#advance(RECOVERY_MS);
+    const { term, starts } = this;
+    this.#advance(QUIET_MS);
+    if (this.term !== term) this.violate("rotation", "the leader keeps changing");
+    const all = [...this.members.values()];
+    const usable = all.filter((one) => one.isVoter && one.hasCommand);
+    const serving = all.filter((one) => one.isServing && !one.isBroken);
+    if (usable.some((one) => !one.isBroken && !one.hasFailedRepeatedly) && serving.length !== 1)
+      this.violate("availability", `${serving.length} instances serve`);
+    if (serving.length > 0 && this.starts !== starts)
+      this.violate("needless restart", "a working instance was restarted");
+    if (this.#leader?.hasCommand && this.#leader.isBroken && this.starts === starts)
+      this.violate("availability", "a failing command is no longer restarted");
+    if (usable.length > 0 && !this.#leader?.hasCommand)
+      this.violate("availability", "the leader has no command");
+  }
+
+  #injectFault(): void {
+    const { random } = this;
+    const all = [...this.members.values()];
+    const member = (random.chance(2, 3) && this.#leader) || random.pick(all);
+    if (!member.isUp) return;
+    const fail = (broken: readonly Member[]) => {
+      for (const one of broken) one.isBroken = true;
+      for (const one of broken) if (one.isUp) one.exit(false);
+    };
+    random.pick([
+      () => this.restart(member),
+      () => member.stop(),
+      () => member.exit(random.chance(1, 4)),
+      () => fail([member]),
+      () => fail(random.chance(1, 3) ? all : [member]),
+      () => Object.assign(member, { isBroken: false }),
+      () => this.#electLater(),
+      () => this.#loseLease(member),
+    ])();
+  }
+
+  #loseLease(member: Member): void {
+    member.setTask(undefined);
+    this.#grantLater(member);
+  }
+
+  #electLater(): void {
+    this.#leader?.clock.after(this.random.below(3_000), this.#revoker(this.#leader));
+    this.#leader = undefined;
+    this.time.after(this.random.between(50, 2_000), () => {
+      const voters = [...this.members.values()].filter((one) => one.isUp && one.isVoter);
+      if (this.#leader !== undefined) return;
+      if (voters.length === 0) this.#electLater();
+      else this.#elect(this.random.pick(voters));
+    });
+  }
+
+  /** A suspended leader learns late that it was replaced. */
+  #revoker(member: Member): () => void {
+    const { term } = this;
+    return () => (member.taskTerm ?? 0) <= term && member.setTask(undefined);
+  }
+
+  #elect(leader: Member): void {
+    this.#leader?.setTask(undefined);
+    this.#leader = leader;
+    this.term += 1;
+    const known = { term: this.term, leaderId: leader.id };
+    leader.known = known;
+    for (const member of this.members.values())
+      member.clock.after(this.random.pick([1, 20, 600]), () => {
+        if (member.known.term < known.term) member.known = known;
+      });
+    this.#grantLater(leader);
+  }
+
+  #grantLater(member: Member): void {
+    const { term } = this;
+    member.clock.after(this.random.pick([1, 1_300]), () => {
+      if (member === this.#leader && term === this.term) member.setTask(term);
+    });
+  }
+
+  #advance(ms: number): void {
+    let isOver = false;
+    this.time.after(ms, () => (isOver = true));
+    while (!isOver) this.time.step();
+  }
+}
+
+export function runModel(layout: Layout, seed: number): Model["violations"] {
+  const model = new Model(layout, seed);
+  model.run();
+  return model.violations;
+}

@@ -1,0 +1,48 @@
+import { expect, it, onTestFinished } from "vitest";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { override } from "../accidents/override.js";
+import { FAULT_NAMES, runSeed } from "./run.js";
+import { LAYOUTS } from "./world.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+/** By default, each fault occurs in one of the layouts. */
+const COUNT = runsOf(96);
+/** A change of timing shifts the seed that exposes a planted bug. */
+const SEARCH_SEEDS = 100;
+
+it.each(LAYOUTS)("RN-1 RN-2 RN-3 RN-4 RN-5 one instance keeps serving: %s", async (layout) => {
+  const found = [];
+  for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+    const fault = FAULT_NAMES[(seed + 4 * LAYOUTS.indexOf(layout)) % FAULT_NAMES.length];
+    const violations = await runSeed(layout, seed, fault).catch((error) => [`${error}`]);
+    if (violations.length > 0) found.push(`seed ${seed}, ${fault}: ${JSON.stringify(violations)}`);
+  }
+  expect(found, "SIM_TRACE=1 prints the events of a seed").toEqual([]);
+});
+
+it.each([
+  {
+    title: "writes without a term",
+    fault: "partition",
+    invariant: "write order",
+    bug: { fenceOf: () => undefined },
+  },
+  {
+    title: "a handover before the instance has ended",
+    fault: "planned stop",
+    invariant: "planned stop",
+    bug: { mayClose: () => true },
+  },
+] as const)("the simulation exposes $title", async ({ fault, invariant, bug }) => {
+  const restore = override(SUPERVISOR_RULES, bug);
+  onTestFinished(restore);
+  for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
+    const violations = await runSeed("raft", seed, fault);
+    if (!violations.some((one) => one.invariant === invariant)) continue;
+    restore();
+    expect(await runSeed("raft", seed, fault)).toEqual([]);
+    return;
+  }
+  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+});
