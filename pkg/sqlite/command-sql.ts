@@ -1,4 +1,4 @@
-/** Converts logged commands back to SQL, for `nornicctl salvage`. */
+/** Converts logged commands back to SQL, for `nornicctl salvage` and `nornicctl backup log`. */
 
 import { decodeEnvelope } from "../replication/command-envelope.js";
 import type { CommandSql } from "../replication/ports/command-sql.js";

@@ -29,8 +29,10 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
   return withBackup(options, io, async ({ url, repository, catalog }) => {
     const history = chooseHistory(catalog, url, { timeline, atMs: until });
     const { after, upTo } = await rangeOf(history, options, repository);
-    if (!isGraphModel((await repository.readOrigin(startOf(history).name)).model)) {
-      const commands = await commandLog({ ...options, url, history, after, upTo }, repository);
+    const { model } = await repository.readOrigin(startOf(history).name);
+    if (!isGraphModel(model)) {
+      const query = { ...options, url, history, model, after, upTo };
+      const commands = await commandLog(query, repository);
       return withOtherHistories(commands, catalog, history, options);
     }
     const matches = ({ timeMs, deleted }: TransactionSummary) =>
