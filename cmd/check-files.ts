@@ -13,6 +13,7 @@ import {
 import { readText } from "../pkg/config/read-text.js";
 import {
   expiryOf,
+  issuersOf,
   type Purpose,
   servesPurpose,
   toCertificates,
@@ -90,9 +91,15 @@ function checkCertificates({ tls, witness }: LoadedConfig["config"], report: Rep
   const waived = insecureSkipVerify ? true : undefined;
   const purposes: readonly Purpose[] = witness ? ["serverAuth"] : ["serverAuth", "clientAuth"];
   checkOwn("cluster.tls", tls, report, waived, tls.verifyClient && !waived ? purposes : []);
-  const caCertificates = certificatesIn(caFile, "cluster.tls.ca_file", report);
-  const newest = caCertificates?.toSorted((a, b) => expiryOf(b) - expiryOf(a))[0];
+  const caCertificates = certificatesIn(caFile, "cluster.tls.ca_file", report) ?? [];
+  const newest = caCertificates.toSorted((a, b) => expiryOf(b) - expiryOf(a))[0];
   if (newest !== undefined) checkDates(newest, "cluster.tls.ca_file", caFile, report, waived);
+  // During a rotation, the file has a newer CA than the one on which this node still depends.
+  const [own, ...intermediates] =
+    certificatesIn(tls.certFile, "cluster.tls.cert_file", () => {}) ?? [];
+  const issuers = own === undefined ? [] : issuersOf(own, [...intermediates, ...caCertificates]);
+  for (const issuer of issuers.filter((one) => one !== newest && caCertificates.includes(one)))
+    checkDates(issuer, "cluster.tls.ca_file", caFile, report, true);
 }
 
 /**
@@ -109,8 +116,10 @@ function checkOwn(
   purposes: readonly Purpose[],
 ): void {
   const [certName, keyName] = [`${section}.cert_file`, `${section}.key_file`] as const;
-  const own = certificatesIn(certFile, certName, report)?.[0];
+  const [own, ...intermediates] = certificatesIn(certFile, certName, report) ?? [];
   if (own !== undefined) checkDates(own, certName, certFile, report, waived);
+  for (const issuer of own === undefined ? [] : issuersOf(own, intermediates))
+    checkDates(issuer, certName, certFile, report, true);
   for (const purpose of purposes) {
     if (own === undefined || servesPurpose(own, purpose)) continue;
     const text = `the certificate in ${certFile} will be rejected: its extendedKeyUsage lacks ${purpose}`;

@@ -241,7 +241,7 @@ tests:
           - exp_labels: {severity: warning, job: nornicdb, instance: n1, shown_to: clients}
             exp_annotations:
               summary: "The certificate that n1 presents to clients has expired"
-              action: "Renew the certificate. The node rereads its files."
+              action: "Renew the certificate or its CA; nornicctl doctor names the file. The node rereads its files."
 
   - name: a repair at startup fires even if the counter had the same value before the restart
     interval: 30s

@@ -83,7 +83,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate that {{ $labels.instance }} presents to {{ $labels.shown_to }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}"
-          action: "Renew the certificate. The node rereads its files."
+          action: "Renew the certificate or its CA; nornicctl doctor names the file. The node rereads its files."
 
   - name: nornicdb-data
     rules:

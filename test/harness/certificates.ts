@@ -6,10 +6,14 @@ export interface Authority {
   readonly key: string;
 }
 
-export async function makeAuthority(name: string): Promise<Authority> {
+export async function makeAuthority(
+  name: string,
+  options: { readonly notAfterDate?: Date; readonly ca?: Authority } = {},
+): Promise<Authority> {
   const { cert, private: key } = await generate([{ name: "commonName", value: name }], {
     keyType: "ec",
     algorithm: "sha256",
+    ...options,
     extensions: [
       { name: "basicConstraints", cA: true, critical: true },
       { name: "keyUsage", keyCertSign: true, cRLSign: true, critical: true },

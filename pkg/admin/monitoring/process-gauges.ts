@@ -1,9 +1,10 @@
+import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { VERSION } from "../../base/version.js";
 import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
-import { expiryOf, toCertificates } from "../../runtime/node/certificates.js";
+import { expiryOf, issuersOf, toCertificates } from "../../runtime/node/certificates.js";
 import { freeBytes, volumeBytes } from "../../runtime/node/volume.js";
 
 /** The identity, disk space and certificate expiry of a node or a witness. */
@@ -44,7 +45,7 @@ export class ProcessGauges {
     );
     this.#expires = metrics.gauge(
       "nornicdb_certificate_expiry_timestamp_seconds",
-      "Unix time at which a certificate in use expires",
+      "Unix time at which a certificate in use, or one of its issuers, expires",
       ["shown_to"],
     );
     this.readCertificates(config);
@@ -53,7 +54,8 @@ export class ProcessGauges {
   /** Call after the listeners have reloaded their certificates. */
   readCertificates({ clientTls, tls, witness, mode }: Config): void {
     if (clientTls.enabled) this.#setExpiry("clients", clientTls.certFile);
-    if (tls.enabled && (witness || mode !== "standalone")) this.#setExpiry("peers", tls.certFile);
+    if (tls.enabled && (witness || mode !== "standalone"))
+      this.#setExpiry("peers", tls.certFile, tls.caFile);
   }
 
   /** Call before each scrape. */
@@ -71,8 +73,19 @@ export class ProcessGauges {
     }
   }
 
-  #setExpiry(shownTo: string, file: string | null): void {
-    const [own] = file === null ? [] : toCertificates(readFileSync(file, "utf8"));
-    if (own !== undefined) this.#expires.set(expiryOf(own) / 1000, { shown_to: shownTo });
+  #setExpiry(shownTo: string, certFile: string | null, caFile: string | null = null): void {
+    const [own, ...intermediates] = certificatesIn(certFile);
+    if (own === undefined) return;
+    const chain = [own, ...issuersOf(own, [...intermediates, ...certificatesIn(caFile)])];
+    this.#expires.set(Math.min(...chain.map(expiryOf)) / 1000, { shown_to: shownTo });
+  }
+}
+
+function certificatesIn(file: string | null): readonly X509Certificate[] {
+  try {
+    return file === null ? [] : toCertificates(readFileSync(file, "utf8"));
+  } catch {
+    // The listener that uses the file reports this.
+    return [];
   }
 }
