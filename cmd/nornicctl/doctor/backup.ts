@@ -1,4 +1,5 @@
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackupError } from "../../../pkg/backup/errors.js";
 import { leftBehindText, writesLeftBehind } from "../../../pkg/backup/left-behind.js";
@@ -50,6 +51,8 @@ async function askNode(client: Client): Promise<readonly Finding[]> {
 
 async function checkStore(config: Config, url: string): Promise<readonly Finding[]> {
   const { location, encryptionKey } = toBackupAccess(config, url);
+  const misowned = location.s3 === undefined ? checkOwners(config, fileURLToPath(url)) : [];
+  if (misowned.length > 0) return misowned;
   const s3 = location.s3 && { ...location.s3, failsFast: true };
   const store = await openStore({ ...location, s3 }, systemTimers, systemRandom);
   try {
@@ -75,4 +78,31 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
   } finally {
     store.close();
   }
+}
+
+/** A start as root may have left a directory that the node's user cannot use, although root can. */
+function checkOwners({ dataDir }: Config, root: string): Finding[] {
+  if (!existsSync(root)) return [];
+  const uid = [dataDir, root]
+    .map((path) => statSync(path, { throwIfNoEntry: false })?.uid)
+    .find(Boolean);
+  const directory = uid === undefined ? undefined : findDirectoryOfRoot(root);
+  if (directory === undefined) return [];
+  const detail = `${directory} belongs to root, so user ${uid} cannot write the backup`;
+  return [{ name, status: "fail", detail, next: `chown -R ${uid} ${root}` }];
+}
+
+function findDirectoryOfRoot(parent: string): string | undefined {
+  try {
+    for (const entry of readdirSync(parent, { withFileTypes: true })) {
+      if (!entry.isDirectory() || entry.name === "lost+found") continue;
+      const path = join(parent, entry.name);
+      const { uid, mode } = statSync(path);
+      const found = uid === 0 && (mode & 0o077) === 0 ? path : findDirectoryOfRoot(path);
+      if (found !== undefined) return found;
+    }
+  } catch {
+    // The listing of the backup reports why a directory cannot be read.
+  }
+  return undefined;
 }

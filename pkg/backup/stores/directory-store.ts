@@ -2,6 +2,7 @@ import { createReadStream } from "node:fs";
 import {
   access,
   constants,
+  lchown,
   mkdir,
   open,
   readdir,
@@ -116,6 +117,7 @@ export class DirectoryStore implements ObjectStore {
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
       for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
+        await inheritOwner(at, dirname(created));
         at = dirname(at);
         await syncDirectory(at);
       }
@@ -132,11 +134,7 @@ export class DirectoryStore implements ObjectStore {
   async #write(path: string, body: AsyncIterable<Uint8Array>): Promise<void> {
     const handle = await open(path, "w", 0o600);
     try {
-      if (process.getuid?.() === 0) {
-        // The node's user must be able to read what nornicctl writes as root.
-        const { uid, gid } = await stat(this.#root);
-        if (uid !== 0) await handle.chown(uid, gid).catch(() => {});
-      }
+      await inheritOwner(path, this.#root);
       for await (const part of body) {
         await this.#checkSpace(part.length);
         await handle.writeFile(part);
@@ -192,4 +190,11 @@ export class DirectoryStore implements ObjectStore {
       cause,
     });
   }
+}
+
+/** The node's user must be able to use what a node or nornicctl has created as root. */
+async function inheritOwner(path: string, directory: string): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = await stat(directory);
+  if (uid !== 0) await lchown(path, uid, gid).catch(() => {});
 }
