@@ -10,6 +10,7 @@ import type { RuntimeDeps } from "../runtime/index.js";
 import { nodeFileSystem } from "../runtime/node/file-system.js";
 import { delay } from "../runtime/time.js";
 import { logFindings, sourceDiffers } from "./adoption-messages.js";
+import { adoptionBytes } from "./adoption-space.js";
 import type { CommandBody } from "./command.js";
 import type { Connection } from "./connection.js";
 import { type CheckedDefinition, migrationError } from "./definition.js";
@@ -85,13 +86,11 @@ export class Adoption {
 
   protected async copySource(from: string): Promise<void> {
     const { machine } = this.deps;
-    // The file exists as a copy, as uploaded chunks and in its final form. An upload can resume.
-    const sizeOf = (file: string): number => statSync(file, { throwIfNoEntry: false })?.size ?? 0;
-    const bytes = 3 * sizeOf(from) - sizeOf(machine.file);
     const shortage = spaceShortage(nodeFileSystem(), {
       task: "it",
       directory: dirname(machine.file),
-      bytes,
+      bytes: adoptionBytes(from, machine.file),
+      reserveBytes: machine.reserveBytes,
     });
     if (shortage !== undefined) throw invalid(`${from} cannot be adopted: ${shortage}`);
     const copy = temporaryFile(machine.file);

@@ -60,7 +60,7 @@ function finishReplacing(database: string): void {
 /** Records the change counter of a closed database. Outside WAL mode, every write increments it. */
 export function recordClose(database: string): void {
   try {
-    fs.writeFileSync(`${database}.closed`, changeCounter(database));
+    fs.writeFileSync(`${database}.closed`, changeCounter(database), { mode: 0o600 });
   } catch (error) {
     if (!isNoSpace(error)) throw error;
   }
@@ -93,7 +93,7 @@ function changeCounter(database: string): Buffer {
 export function isDiskFull(database: string): boolean {
   const probe = temporaryFile(database);
   try {
-    fs.writeFileSync(probe, new Uint8Array(PROBE_BYTES));
+    fs.writeFileSync(probe, new Uint8Array(PROBE_BYTES), { mode: 0o600 });
     return false;
   } catch (error) {
     return isNoSpace(error);

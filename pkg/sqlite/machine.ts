@@ -1,6 +1,7 @@
 import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, type Position } from "../base/index.js";
+import { LOAD_INSTALLED_ACTION } from "../replication/driver/compactor.js";
 import { STATE_MODIFIED_ACTION } from "../replication/driver/log-archive.js";
 import {
   type AcknowledgedEntry,
@@ -158,6 +159,11 @@ export class SqliteMachine implements StateMachine {
     this.#peers = new PeerOutcomes(deps, files, () => this.getWALPosition());
   }
 
+  /** The free disk space below which the node refuses writes. */
+  get reserveBytes(): number {
+    return this.#deps.reserveBytes ?? 0;
+  }
+
   /** Defined while the file is being replaced. `reader` must not be used then. */
   get replacing(): Promise<void> | undefined {
     return this.#replacing?.promise;
@@ -208,7 +214,7 @@ export class SqliteMachine implements StateMachine {
     const hasAdopted = response.status.adopted !== adopted || response.status.imported !== imported;
     this.#setStatus(response.status);
     this.#walSpace.onApplied(response.status.walBytes);
-    if (hasAdopted) this.feed.reset(this.#status.position);
+    if (hasAdopted) this.#onAdopted();
     else this.feed.publish(entries, results);
     return this.#snapshots.pace(results);
   }
@@ -261,7 +267,7 @@ export class SqliteMachine implements StateMachine {
     const received = temporaryFile(this.file);
     try {
       // The file gets the default permissions, like a database that SQLite creates.
-      writeFileSync(received, "");
+      writeFileSync(received, "", { mode: 0o600 });
       await writeAndClose(nodeFileSystem().open(received, "write"), chunks);
       await this.#attaching;
       this.#setStatus(await this.#writer.calls.call("restore", [received, expected]));
@@ -319,6 +325,12 @@ export class SqliteMachine implements StateMachine {
     else if (message.kind === "resume") this.#resume();
     else if (message.kind === "log") logger.log(...message.record);
     else this.#onModified();
+  }
+
+  #onAdopted(): void {
+    this.feed.reset(this.#status.position);
+    // A node that is stopping refuses this, and drops the chunks with its next compaction.
+    this.#replicator?.order(LOAD_INSTALLED_ACTION, {}).catch(() => {});
   }
 
   #onModified(): void {

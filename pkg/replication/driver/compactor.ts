@@ -31,6 +31,11 @@ export interface CompactorDeps {
 const RECLAIM_LOG_BYTES_MIN = 1024 * 1024;
 /** The average size of an entry from which `bulkLogBytesMax` applies. */
 const BULK_ENTRY_BYTES = 8 * 1024;
+/** A smaller load stays in the log, which can then still repair the state. */
+const LOAD_BYTES_MIN = 4 * 1024 * 1024;
+
+/** The admin action by which a state machine reports that it has installed a load from the log. */
+export const LOAD_INSTALLED_ACTION = "load installed";
 
 /** Drops the log's oldest segments once the state machine holds them durably (FC-039). */
 export class Compactor {
@@ -49,7 +54,7 @@ export class Compactor {
 
   /** Compacts if enough entries can be removed. Never rejects. */
   async compactIfDue(): Promise<void> {
-    const { limits, logger } = this.#deps;
+    const { limits } = this.#deps;
     if (this.#waiting > 0 || this.#ended) return;
     try {
       await this.#serialized(() =>
@@ -58,7 +63,7 @@ export class Compactor {
           : this.#compact(limits.compactionThresholdEntries),
       );
     } catch (error) {
-      logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
+      this.#logFailure(error);
     }
   }
 
@@ -68,7 +73,7 @@ export class Compactor {
    * @param isRetry - closes no further segment
    */
   async freeDiskSpace(cause: CompactionCause, isRetry = false): Promise<void> {
-    const { log, stateMachine, logger } = this.#deps;
+    const { log, stateMachine } = this.#deps;
     if (this.#waiting > 0 || this.#ended || log.sizeBytes < RECLAIM_LOG_BYTES_MIN) return;
     try {
       await this.#serialized(async () => {
@@ -81,7 +86,7 @@ export class Compactor {
         await this.#compact(1, 0, cause);
       });
     } catch (error) {
-      logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
+      this.#logFailure(error);
     }
   }
 
@@ -95,6 +100,15 @@ export class Compactor {
       await this.#compact(1);
       return this.#deps.stateMachine.durablePosition();
     });
+  }
+
+  /**
+   * Closes the log so far. Routine compaction then drops it without trailing entries, as soon as no
+   * member or backup holds it. A new member copies a snapshot instead of repeating the load.
+   */
+  async closeLoad(): Promise<void> {
+    if (this.#ended || this.#deps.log.sizeBytes < LOAD_BYTES_MIN) return;
+    await this.#serialized(() => this.#close()).catch((error) => this.#logFailure(error));
   }
 
   /** Waits for the run in progress. */
@@ -120,13 +134,20 @@ export class Compactor {
   /** Does not flush the state machine, because a load is faster in long transactions. */
   async #compactBulk(): Promise<void> {
     const { log } = this.#deps;
-    if (this.#isBulkDue) {
-      this.#closed = { index: log.last.index, bytes: log.sizeBytes };
-      await log.beginSegment?.();
-    }
+    if (this.#isBulkDue) await this.#close();
     const { sizeBytes } = log;
     await this.#compact(0, 0);
     this.#closed.bytes -= Math.max(0, sizeBytes - log.sizeBytes);
+  }
+
+  async #close(): Promise<void> {
+    const { log } = this.#deps;
+    this.#closed = { index: log.last.index, bytes: log.sizeBytes };
+    await log.beginSegment?.();
+  }
+
+  #logFailure(error: unknown): void {
+    this.#deps.logger.log("warn", "compaction_failed", `Log compaction failed: ${String(error)}`);
   }
 
   #serialized<T>(body: () => Promise<T>): Promise<T> {

@@ -29,7 +29,7 @@ import type { SetAside } from "../set-aside/index.js";
 import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
-import { Compactor } from "./compactor.js";
+import { Compactor, LOAD_INSTALLED_ACTION } from "./compactor.js";
 import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { type CoreView, lagOf } from "./effects.js";
@@ -440,6 +440,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     else if (command.action === "compact") void this.#compact(call);
     else if (command.action === "reclaim space")
       void this.#space.reclaim().then((result) => this.#deps.listener.onAdminResult(call, result));
+    else if (command.action === LOAD_INSTALLED_ACTION)
+      void this.#compactor.closeLoad().then(() => this.#deps.listener.onAdminResult(call, null));
     else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
     else if (command.action === ACTIVATE_BACKUP_ACTION) this.#activateBackup(call);
     else if (command.action === EXPIRE_ACTION) this.#expire(call, command.args);

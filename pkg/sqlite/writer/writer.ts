@@ -12,6 +12,7 @@ import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { volumeBytes } from "../../runtime/node/volume.js";
 import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
+import { makePrivate } from "../../state-machine/sqlite-file/make-private.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
 import { findCorruption } from "../catalog.js";
@@ -309,6 +310,7 @@ export class Writer {
 }
 
 function openForWriting({ file, newestVersion }: WriterDeps): Connection {
+  makePrivate(file);
   const connection = connect(file, "apply");
   try {
     const names = selectColumn(connection, "SELECT name FROM sqlite_schema");

@@ -1,12 +1,4 @@
-import {
-  chmodSync,
-  closeSync,
-  existsSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
@@ -15,6 +7,7 @@ import type { FileLock } from "../../runtime/index.js";
 import { delay } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { systemTimers } from "../../runtime/node/time.js";
+import { makePrivate } from "../../state-machine/sqlite-file/make-private.js";
 import { isOpenElsewhere } from "./connection.js";
 import { removeLeftovers } from "./snapshot-file.js";
 
@@ -68,22 +61,6 @@ function isOfOlderVersion(lock: string): boolean {
     return owner.holder === undefined;
   } catch {
     return false;
-  }
-}
-
-/** Restricts the files to their owner. SQLite copies the database's mode to -wal and -shm. */
-function makePrivate(path: string): void {
-  try {
-    closeSync(openSync(path, "wx", 0o600));
-  } catch {
-    // Ignore the error: either the file already exists, or SQLite will report the cause on open.
-  }
-  for (const file of [path, `${path}-wal`, `${path}-shm`]) {
-    try {
-      chmodSync(file, 0o600);
-    } catch {
-      // Ignore the error: either the file does not exist, or another user owns it.
-    }
   }
 }
 
