@@ -13,7 +13,7 @@ import {
   surveySeed,
 } from "../replication/raft/membership/survey.js";
 import { PayloadFields } from "../replication/wire/index.js";
-import { toPort } from "./modes/node-setup.js";
+import { type ClusterPort, type NodeSetup, toPort } from "./modes/node-setup.js";
 import type { NodeSystem } from "./node-system.js";
 import { createCommandTransport } from "./skip/with-members.js";
 
@@ -56,9 +56,26 @@ export async function surveyMembers(
   nodeId: string,
   seeds: readonly Seed[],
 ): Promise<readonly MemberReport[]> {
-  if (seeds.length === 0) return [];
+  return seeds.length === 0 ? [] : surveyAs(system, surveyorOf(config, nodeId), seeds);
+}
+
+/** The node in whose name a survey runs, and its credentials. */
+export interface Surveyor {
+  readonly port: ClusterPort;
+  readonly identity: Pick<NodeSetup["identity"], "nodeId" | "clusterId">;
+}
+
+export function surveyorOf(config: Config, nodeId: string): Surveyor {
   const identity = { nodeId: nodeId as NodeId, clusterId: config.cluster.clusterId };
-  const transport = createCommandTransport(system, toPort(config), identity);
+  return { port: toPort(config), identity };
+}
+
+export async function surveyAs(
+  system: NodeSystem,
+  { port, identity }: Surveyor,
+  seeds: readonly Seed[],
+): Promise<readonly MemberReport[]> {
+  const transport = createCommandTransport(system, port, identity);
   try {
     return await Promise.all(
       seeds.map((seed) => reportOf(seed, transport.connect({ address: seed.address }))),

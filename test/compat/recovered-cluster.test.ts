@@ -41,7 +41,8 @@ it(
     for (const id of ["n2", "n3"]) await cluster.kill(id);
     expect(await cluster.doctor("n1", "--lost", "n2,n3")).toMatch(/^exit 0\n/);
     // If n3 has not stored its last commit index, it would follow n1 and vote again before its wipe.
-    await cluster.start("n1", "n2");
+    await cluster.start("n1");
+    await cluster.start("n2");
     await expect.poll(async () => (await health("n2")).reason).toContain("superseded this node");
     await put("after", ["n1"]);
     expect((await health("n1")).history.inactive.join()).toContain("fencing of lost members");

@@ -9,7 +9,7 @@ import {
 } from "../../../pkg/replication/raft/force-recovery.js";
 import { type NodeSystem, nodeSystem } from "../../../pkg/wiring/node-system.js";
 import { EXIT } from "../../exit-codes.js";
-import { type Failure, usageError } from "../failure.js";
+import { Failure, usageError } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, rangeText, table } from "../output.js";
 import { directoriesOf } from "../settings.js";
@@ -70,6 +70,9 @@ export function forceVoter(
     const { identity, self, log, info } = member;
     const outcome = { identity, address: self.address, info };
     if (!yes) return { ...outcome, written: null };
+    const newest = member.history.current().timelines.at(-1);
+    const isPending = newest?.lost !== undefined && newest.writer === self.id;
+    if (isPending && declared === undefined) throw pendingRecovery();
     if (member.isRenamed)
       await writeIdentity(system.fileSystem, directoriesOf(loaded).replicationDir, identity);
     const nowMs = system.clock.wallMs();
@@ -78,6 +81,16 @@ export function forceVoter(
       : supersedeMembers(member, declared, nowMs));
     return { ...outcome, written };
   });
+}
+
+/** Without its learners the node could not check the pending recovery, which would still fence them. */
+function pendingRecovery(): Failure {
+  return new Failure(
+    EXIT.failed,
+    "CONFLICT",
+    "nothing was changed: an earlier recover --lost has not yet taken effect",
+    "start the node; if it refuses, run nornicctl doctor",
+  );
 }
 
 type Written = Awaited<ReturnType<typeof forceSingleVoter>> | null;
@@ -125,7 +138,7 @@ function done(nodeId: string, { index, term }: NonNullable<Written>, others: str
 }
 
 const FOLLOWING_TEXT =
-  "the survivors follow it, and a lost member stops serving at its first contact with them\n";
+  "it first checks that all survivors respond and have no later writes; they then follow it, and a lost member stops serving at its first contact with them\n";
 
 function rejoinText(lost: readonly string[]): string {
   const steps = lost.map(

@@ -24,6 +24,8 @@ export interface HistoryFile extends KnownHistories {
   readonly conflicts: readonly HistoryConflict[];
   /** The last recovered history that fenced the node. It has no effect once the log contains it. */
   readonly fence?: History | undefined;
+  /** HI-16: the survivors' logs that an operator has given up for a recovery that has not yet run. */
+  readonly abandoned?: readonly History[] | undefined;
 }
 
 export const NO_HISTORY_FILE: HistoryFile = { own: EMPTY_HISTORY, followed: null, conflicts: [] };
@@ -48,6 +50,9 @@ function decodeFile(text: string): HistoryFile | undefined {
       followed: content.followed === null ? null : decodeHistory(content.followed),
       conflicts: fields.list("conflicts", CONFLICTS_MAX).map(decodeConflict),
       ...decodeFence(fields),
+      ...(content.abandoned !== undefined && {
+        abandoned: fields.list("abandoned", CONFLICTS_MAX).map(decodeHistory),
+      }),
     };
   } catch {
     return undefined;
@@ -72,7 +77,7 @@ function decodeConflict(value: PeerPayload): HistoryConflict {
 /** Replaces the file atomically. Durable on return. */
 export function writeHistoryFile(
   { fileSystem, directory }: HistoryLocation,
-  { own, followed, conflicts, fence }: HistoryFile,
+  { own, followed, conflicts, fence, abandoned = [] }: HistoryFile,
 ): Promise<void> {
   const content = {
     format: FORMAT,
@@ -88,6 +93,7 @@ export function writeHistoryFile(
       superseded: conflict.superseded,
     })),
     ...encodeFence(fence),
+    ...(abandoned.length > 0 && { abandoned: abandoned.map(encodeHistory) }),
   };
   const text = JSON.stringify({ ...content, crc: crc32(JSON.stringify(content)) });
   return replaceFile(fileSystem, `${directory}/${HISTORY_FILE}`, `${text}\n`);

@@ -115,12 +115,12 @@ export class NodeHistory {
       ],
       last: first,
     };
-    this.#stored = { ...this.#stored, own, followed: null };
+    this.#stored = { ...this.#stored, own, followed: null, abandoned: undefined };
     this.#revision += 1;
   }
 
   /** HI-13: records the timeline of the entry that a recovery is about to append offline. */
-  beginRecovery(term: Term, lost: readonly string[]): void {
+  beginRecovery(term: Term, lost: readonly string[], given: readonly History[] = []): void {
     const { origin, timelines, last } = this.current();
     const first = last + 1;
     const timeline = { first, term, id: this.#newId(), writer: this.#deps.nodeId, lost };
@@ -131,7 +131,8 @@ export class NodeHistory {
       timelines: [...timelines.slice(1 - TIMELINES_MAX), { ...timeline, cause: "unknown" }],
       last: first,
     };
-    this.#stored = { ...this.#stored, own, followed: null, conflicts: [] };
+    const abandoned = [...(this.#stored.abandoned ?? []), ...given];
+    this.#stored = { ...this.#stored, own, followed: null, conflicts: [], abandoned };
   }
 
   get fence(): History | undefined {

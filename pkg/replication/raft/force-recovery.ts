@@ -1,7 +1,7 @@
 import { type LogIndex, type Position, type Term, termOfNewHistory } from "../../base/index.js";
 import type { FileSystem } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import { HISTORY_RULES, type NodeHistory } from "../history/index.js";
+import { HISTORY_RULES, type History, type NodeHistory } from "../history/index.js";
 import { lastRecoveryOf } from "../history/supersession.js";
 import type { LogStore } from "../ports/index.js";
 import {
@@ -92,6 +92,8 @@ export interface StoppedMember {
 export interface Declaration {
   readonly lost: readonly string[];
   readonly membership: Membership;
+  /** The survivors' logs whose writes the operator gives up. */
+  readonly abandoned?: readonly History[];
 }
 
 /**
@@ -100,7 +102,7 @@ export interface Declaration {
  */
 export async function supersedeMembers(
   { self, log, history }: StoppedMember,
-  { lost, membership }: Declaration,
+  { lost, membership, abandoned }: Declaration,
   nowMs: number,
 ): Promise<Position> {
   const members = allMembers(membership);
@@ -113,7 +115,7 @@ export async function supersedeMembers(
   const isFenced = fence && HISTORY_RULES.supersededSide(history.current(), fence) === "own";
   const overruled = (isFenced && lastRecoveryOf(fence.timelines)?.writer) || [];
   // The timeline has no effect until the log has its entry, so a crash in between changes nothing.
-  history.beginRecovery(recoveryTerm(log, nowMs), [...new Set(lost.concat(overruled))]);
+  history.beginRecovery(recoveryTerm(log, nowMs), [...new Set(lost.concat(overruled))], abandoned);
   await history.write();
   return forceSingleVoter(log, voter, nowMs, learners);
 }

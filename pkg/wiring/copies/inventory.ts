@@ -4,6 +4,7 @@ import type { BackupCopies } from "./backup-copies.js";
 import { BACKUP, type Copies, mergeCopies, type UnknownCopy } from "./copy.js";
 import type { DirectoryCopies } from "./directory-copies.js";
 import type { PeerCopies } from "./peer-copies.js";
+import type { PendingRecovery } from "./pending-recovery.js";
 import { endOf, type Selection, selectChain } from "./select-chain.js";
 
 /** Every copy of a database that one stopped node can find. */
@@ -20,6 +21,7 @@ export interface Inventory {
   readonly members?: readonly Member[] | undefined;
   /** The node knows of a recovery that its log does not contain, so its membership is obsolete. */
   readonly isFenced?: boolean;
+  readonly pendingRecovery?: PendingRecovery | undefined;
   /** An operator has restored the node, perhaps to an earlier time, and it has not run since. */
   readonly isRestored: boolean;
 }

@@ -6,6 +6,8 @@ export interface PeerCopies extends Copies {
   readonly id: string;
   /** A `refusing` peer runs, but does not tell what it holds. */
   readonly state: "leader" | "data" | "empty" | "silent" | "refusing";
+  /** The Raft leader that it follows. */
+  readonly leaderId?: string | null | undefined;
   /** Whether its release sends log entries to a stopped node. */
   readonly servesEntries?: boolean | undefined;
   /** The other members, as the peer lists them. */
@@ -31,9 +33,10 @@ export function peerCopies(report: MemberReport, own: History = EMPTY_HISTORY): 
     return unknown(state, report.error, REMEDIES[state]);
   }
   const { mode, isLeader, firstIndex, lastIndex, commitIndex, appliedIndex } = report.health;
+  const leaderId = mode === "ha_standby" ? null : report.health.leaderId;
   // The first entry of a Raft log holds only the initial membership.
   if (!isLeader && lastIndex <= (mode === "ha_standby" ? 0 : 1))
-    return { id, state: "empty", copies: [], unknown: [] };
+    return { id, state: "empty", leaderId, copies: [], unknown: [] };
   const history = report.log?.history ?? inferHistory(report, own);
   if (history === undefined)
     return unknown(
@@ -59,6 +62,7 @@ export function peerCopies(report: MemberReport, own: History = EMPTY_HISTORY): 
   return {
     id,
     state: isLeader ? "leader" : "data",
+    leaderId,
     copies: [store, log],
     unknown: [],
     servesEntries: report.log?.servesEntries,

@@ -4,11 +4,13 @@ import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal
 import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
 import type { LogStore } from "../../replication/ports/index.js";
 import { openRaft } from "../../replication/raft/index.js";
+import { confirmRecovery } from "./confirm-recovery.js";
 import { crossRegionNodeId, type RaftSetup } from "./node-setup.js";
 import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
 
 /** Opens replication for a Raft member. The result takes ownership of the transport. */
 export async function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: LogStore) {
+  await confirmRecovery(deps, setup, log);
   const mode = await openRaft(memberDeps(deps, setup, log, {}));
   deps.system.hooks?.onRaftOpened?.(mode);
   return mode;
@@ -18,7 +20,7 @@ export async function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: Lo
  * Opens replication for a member of one region's Raft group in a multi-region cluster. The result
  * takes ownership of two transports: one within the region and one between regions.
  */
-export function openRegionMode(
+export async function openRegionMode(
   deps: OpenModeDeps,
   setup: RaftSetup,
   region: MultiRegionSettings,
@@ -28,6 +30,7 @@ export function openRegionMode(
     deps.rules?.encodeRegionOperation !== undefined,
     "only the built-in store runs in a region",
   );
+  await confirmRecovery(deps, setup, log);
   const links = openTransport(deps, {
     ...setup.port,
     nodeId: crossRegionNodeId(region, deps.setup.identity.nodeId),

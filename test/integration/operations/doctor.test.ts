@@ -116,7 +116,9 @@ const INCIDENTS: Readonly<Record<string, () => Promise<Cluster>>> = {
     await resolve(follower, "recover --yes", "--lost", old.map(({ id }) => id).join());
     await Promise.all(old.map((node) => node.start()));
     await cluster.successorOf(follower);
+    follower.network.cut();
     await follower.start();
+    follower.network.heal();
     await expect.poll(() => cluster.leaders.map(({ id }) => id)).toEqual([follower.id]);
     await cluster.put(follower);
     await untilSays(follower, /superseded .*\nnext +on .*, run nornicctl doctor --yes/s);

@@ -291,8 +291,8 @@ it("--keep undoes a mistaken failover", repetition(), async () => {
   await journal.transfer(eu1);
   await us1.stop();
   expect(await failOver(us1)).toMatch(/^exit 0\n/);
-  link.heal();
   await start([us1]);
+  link.heal();
   for (const node of old) await expect.poll(() => node.logged("node_superseded")).toHaveLength(1);
   await expect.poll(() => doctor(us1, "--keep", "eu1"), { interval: 500 }).toContain("is undone");
   expect(await doctor(eu1, "--keep", "eu1")).toContain("doctor --lost us1");
@@ -303,6 +303,67 @@ it("--keep undoes a mistaken failover", repetition(), async () => {
   await expect.poll(() => votersOf(eu1)).toEqual(["eu1", "eu2", "eu3"]);
   await ready(nodes);
   await journal.verify(nodes);
+});
+
+it("HI-16 a recovered node does not start after the lost site has returned", async () => {
+  const { nodes, survivors, link, start, failOver } = await deploy("multi_region", [1, 2]);
+  const [us1, us2] = survivors;
+  const journal = new Journal();
+  link.cut();
+  await us1.stop();
+  expect(await failOver(us1)).toMatch(/^exit 0\n/);
+  link.heal();
+  await journal.transfer(us2);
+  await expect(start([us1])).rejects.toMatchObject({
+    code: "CONFLICT",
+    message: expect.stringContaining("eu1 was declared lost, and responds; us2 still follows eu1"),
+    details: { hint: "run nornicctl doctor on this node" },
+  });
+  await expect(us1.ctl("recover", "--yes")).rejects.toThrow("has not yet taken effect");
+  expect(await doctor(us1, "--yes")).toMatch(/^exit 0\n.*rejoin --yes\nloses +nothing/s);
+  await start([us1]);
+  await ready(nodes);
+  expect(await journal.takeMissing(us1)).toEqual([]);
+  await journal.verify(nodes);
+});
+
+it("HI-16 --keep gives up only the writes that a survivor has then", async () => {
+  const { old, survivors, start } = await deploy("raft", [1, 2]);
+  const [us1, us2] = survivors;
+  const journal = new Journal();
+  const writeDuringReturn = async (): Promise<void> => {
+    await start(old);
+    await journal.transfer(us2);
+    await dbOf(us2).query("SELECT 1");
+    await stop(old);
+  };
+  await stop([...old, us1]);
+  await us1.ctl("recover", "--yes", "--lost", "eu1");
+  for (const _ of ["before the choice", "after the choice"]) {
+    await writeDuringReturn();
+    await expect(start([us1])).rejects.toThrow(/us2 has writes up to entry \d+ that this node/);
+    expect(await doctor(us1)).toContain("stop us2, and run there: nornicctl doctor --lost eu1");
+    expect(await doctor(us1, "--keep", "us1", "--yes")).toMatch(/^exit 0\n.*--keep us1\n/s);
+  }
+  await start([us1]);
+  await expect.poll(() => us2.logged("node_superseded")).toHaveLength(1);
+  expect(await journal.takeMissing(us1)).toEqual([0, 1]);
+});
+
+it("HI-16 a survivor that is lost after the plan can be declared lost too", async () => {
+  const { old, survivors, start } = await deploy("raft", [1, 2]);
+  const [us1, us2] = survivors;
+  const journal = new Journal();
+  await journal.transfer(us1);
+  await dbOf(us1).query("SELECT 1");
+  await stop([...old, ...survivors]);
+  await us1.ctl("recover", "--yes", "--lost", "eu1");
+  expect(await doctor(us1)).toMatch(/^exit 2\n.*start us2, .*doctor --lost eu1,us2/s);
+  expect(await doctor(us1, "--lost", "eu1,us2", "--yes")).toMatch(/^exit 0\n/);
+  await start([us1]);
+  await start([us2]);
+  await ready(survivors);
+  await journal.verify(survivors);
 });
 
 it("a learner follows the one that was recovered, or learns from doctor that it was dropped", async () => {

@@ -8,10 +8,11 @@ export const doctor: Command = {
     const lost = args.text("lost");
     const flags = lost === undefined ? [] : ["--lost", lost];
     const env = { ...settings, NORNICDB_CLUSTER_THREADS: "single" };
-    // A proxy that accepts a connection and closes it would pass for a running node.
+    // A proxy that accepts a connection and closes it would pass for a running node, also
+    // when the recovered node starts.
     context.links.hidesStoppedNodes = true;
     const { exit, out, err } = await run(["doctor", ...flags, "--yes"], env);
-    context.links.hidesStoppedNodes = false;
+    context.links.hidesStoppedNodes = lost !== undefined;
     return exit === 0 ? "executed" : `exit ${exit}: ${out}${err}`;
   },
 };

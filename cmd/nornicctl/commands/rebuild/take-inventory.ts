@@ -19,10 +19,16 @@ import type { Copies } from "../../../../pkg/wiring/copies/copy.js";
 import type { DirectoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
 import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
 import { type PeerCopies, peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
+import { pendingRecoveryOf } from "../../../../pkg/wiring/copies/pending-recovery.js";
 import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.js";
+import { surveyAfterLoss } from "../../../../pkg/wiring/copies/survey-after-loss.js";
 import { type NodeSystem, nodeSystem } from "../../../../pkg/wiring/node-system.js";
 import { readRestoredFrom } from "../../../../pkg/wiring/restore/restored-from.js";
-import { configuredPeers, surveyMembers } from "../../../../pkg/wiring/survey-members.js";
+import {
+  configuredPeers,
+  surveyMembers,
+  surveyorOf,
+} from "../../../../pkg/wiring/survey-members.js";
 import { directoriesOf } from "../../settings.js";
 import type { StateOptions } from "../stopped-state.js";
 import { localCopies, setAsideCopies, setAsideDirectories } from "./local-copies.js";
@@ -99,18 +105,31 @@ export async function withPeers(
     const id = [...writers, ...lost].findLast((name) => name !== null && name !== self);
     seeds = seeds.map((seed) => (id ? { ...seed, id: id as NodeId } : seed));
   }
-  const reports = await surveyMembers(system, loaded.config, self, seeds);
-  const peers = reports.map((report) => peerCopies(report, history));
+  const file = readHistoryFile(locationOf(loaded, system.fileSystem)) ?? NO_HISTORY_FILE;
+  const log = node.copies.findLast(({ kind }) => kind === "entries");
+  const pendingRecovery = log && pendingRecoveryOf(log, file);
+  const { config } = loaded;
+  const isRecovery = lost.length > 0 || pendingRecovery !== undefined;
+  const peers =
+    isRecovery && mode !== "ha_standby" && seeds.length > 0
+      ? await surveyAfterLoss(system, {
+          ...surveyorOf(config, self),
+          seeds,
+          history,
+          electionTimeoutMs: config.raft.electionTimeoutMs,
+        })
+      : (await surveyMembers(system, config, self, seeds)).map((one) => peerCopies(one, history));
   const isUnlocated = stored === undefined && seeds.length === 0 && node.log.state !== "valid";
   if (isUnlocated && (lost.length > 0 || !(await wasSoleMember(inventory, loaded.config))))
     peers.push(...(lost.length > 0 ? lost : ["others"]).map(unlocatedPeer));
   const sets = stored
     ? [stored.voters, stored.outgoing].map((set) => set.map(({ id }) => id))
     : [[self, ...peers.map(({ id }) => id)]];
-  const fence = readHistoryFile(locationOf(loaded, system.fileSystem))?.fence;
+  const { fence } = file;
   return {
     ...inventory,
     peers,
+    pendingRecovery,
     members: mode === "ha_standby" ? undefined : members,
     isFenced: (history && fence && HISTORY_RULES.supersededSide(history, fence)) === "own",
     quorums: mode === "ha_standby" ? [] : sets.filter((set) => set.length > 0),

@@ -3,7 +3,9 @@ import { hasQuorum } from "../../../../pkg/replication/quorum/index.js";
 import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
 import { type Declaration, newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
 import { extendLog } from "../../../../pkg/wiring/copies/extend-log.js";
+import { peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
 import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { surveyMembers } from "../../../../pkg/wiring/survey-members.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure, usageError } from "../../failure.js";
 import { expandRegions, requireKnown } from "./lost-names.js";
@@ -14,6 +16,8 @@ export interface LossOptions {
   readonly lost: readonly string[];
   /** The running survivor whose later entries are copied first. */
   readonly from?: string | undefined;
+  /** An operator's choice of a side gives up the writes that only the survivors now have. */
+  readonly keep?: string | undefined;
   /** The membership of a node that has been rebuilt, whose new log has none. */
   readonly former?: Membership | undefined;
 }
@@ -21,7 +25,7 @@ export interface LossOptions {
 /** Resolves the names of `recover --lost`, and with `yes` copies the entries of a survivor. */
 export function declareLost(
   loaded: LoadedConfig,
-  { yes, lost: names, from, former }: LossOptions,
+  { yes, lost: names, from, keep, former }: LossOptions,
   system: NodeSystem,
 ): Promise<Declaration> {
   return withStoppedMember(loaded, system, async (member) => {
@@ -46,7 +50,12 @@ export function declareLost(
     const isCopied = newest !== undefined && newest.index > member.info.last.index;
     if (isCopied && hasQuorum(newest.membership, ({ id }) => !lost.includes(id)))
       throw needlessRecovery();
-    return { lost, membership: newest?.membership ?? stored };
+    const asked = yes && keep !== undefined ? others.filter(({ id }) => !lost.includes(id)) : [];
+    const reports = await surveyMembers(system, loaded.config, member.self.id, asked);
+    const abandoned = reports.flatMap(
+      (report) => peerCopies(report, member.history.current()).copies.at(-1)?.history ?? [],
+    );
+    return { lost, membership: newest?.membership ?? stored, abandoned };
   });
 }
 

@@ -15,10 +15,12 @@ import {
   unreadableBeyond,
 } from "../../../../pkg/wiring/copies/inventory.js";
 import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
+import { followsText, hasResponded } from "../../../../pkg/wiring/copies/pending-recovery.js";
 import { endOf, type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
 import { copiesText } from "../../commands/rebuild/chain-text.js";
 import { expandRegions, requireKnown } from "../../commands/recover/lost-names.js";
 import { type Plan, refusal, START } from "./plan.js";
+import { planPendingRecovery } from "./plan-pending.js";
 import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.js";
 
 type Advice = Omit<Plan, "problem">;
@@ -39,6 +41,8 @@ export function planCopies(declared: Incident): Plan | undefined {
     );
     return { problem: causes.join("; "), next: refusing[0]?.remedy };
   }
+  const pending = planPendingRecovery(incident);
+  if (pending !== undefined) return pending;
   const best = selectChain(copiesOf(incident).copies);
   const unlisted = planUnlisted(incident, best);
   if (unlisted !== undefined) return unlisted;
@@ -71,10 +75,15 @@ function planUnlisted(incident: Incident, best: Selection): Plan | undefined {
 
 function requireLost({ peers, lost }: Incident): void {
   requireKnown(lost, idsOf(peers));
-  const alive = peers.filter(
-    ({ id, state }) => lost.includes(id) && state !== "silent" && state !== "empty",
-  );
-  if (alive.length === 0) return;
+  const alive = peers.filter((peer) => lost.includes(peer.id) && hasResponded(peer));
+  const followers = peers.filter(({ leaderId }) => lost.includes(leaderId ?? ""));
+  if (alive.length === 0) {
+    if (followers[0] === undefined) return;
+    throw refusal(
+      followers.map(followsText).join("; "),
+      `repair this node's link to ${followers[0].leaderId}, or stop ${formatList(lost)} and repeat this command`,
+    );
+  }
   const names = formatList(idsOf(alive));
   const [cause] = alive.flatMap(({ unknown }) => unknown);
   throw refusal(

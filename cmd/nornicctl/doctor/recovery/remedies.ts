@@ -26,12 +26,12 @@ export interface Incident extends Inventory {
 const supersedes = ({ lost, members }: Incident): boolean =>
   lost.length > 0 && members !== undefined;
 
-function recover(incident: Incident, ...flags: readonly string[]): Step {
+export function recover(incident: Incident, ...flags: readonly string[]): Step {
   const lost = supersedes(incident) ? ["--lost", incident.lost.join()] : [];
   return onFiles("recover", "--yes", ...lost, ...flags);
 }
 
-function afterRecovery({ lost }: Incident): string {
+export function afterRecovery({ lost }: Incident): string {
   return `${START}; keep clients away from ${formatList(lost)}, which may acknowledge writes until the first contact with a survivor; to remove members that will not return, repeat --lost on the running node`;
 }
 
@@ -111,16 +111,16 @@ export function continueFrom(incident: Incident, selection: Selection, keep?: st
   const { chain } = selection;
   const loses = lossesText(incident, selection);
   const isRaft = mode === "raft" || mode === "multi_region";
+  const kept = keep === undefined ? [] : ["--keep", self];
   const rebuild = (operands: readonly string[]): Step[] => [
     onFiles("rebuild", ...operands, ...stateFlags),
     // A rebuilt Raft node has no membership until it is made the only voter.
-    ...(isRaft ? [recover(incident)] : []),
+    ...(isRaft ? [recover(incident, ...(supersedes(incident) ? kept : []))] : []),
   ];
   if (chain.length === 0)
     return {
       next: "no copy holds a state to begin with; if you have a snapshot file: nornicctl rebuild FILE, followed by log:INDEX if the log continues it",
     };
-  const kept = keep === undefined ? [] : ["--keep", self];
   const source = newerLog(incident, selection)?.holder;
   if (source !== undefined)
     return {

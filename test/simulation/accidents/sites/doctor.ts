@@ -64,11 +64,11 @@ export async function runStep(
     return;
   }
   if (command !== "recover") throw new Error(`the plan has the step ${command}`);
-  const { yes = false, lost, from } = parseArgs({ args, options: RECOVER_FLAGS }).values;
+  const { yes = false, lost, from, keep } = parseArgs({ args, options: RECOVER_FLAGS }).values;
   const loaded = { config: machine.config } as LoadedConfig;
   const declared =
     lost === undefined
       ? undefined
-      : await declareLost(loaded, { yes, from, lost: lost.split(",") }, system);
+      : await declareLost(loaded, { yes, from, keep, lost: lost.split(",") }, system);
   await forceVoter(loaded, yes, declared, system);
 }

@@ -10,7 +10,7 @@ import type { Sites } from "./sites.js";
 const ATTEMPTS_MAX = 8;
 
 /** Stops a node, and runs `nornicctl doctor --yes` on it. A power failure may interrupt the steps. */
-async function doctor(
+export async function doctor(
   { world }: Sites,
   machine: Machine,
   flags: Flags,
@@ -19,7 +19,10 @@ async function doctor(
   await machine.stop(world.random.pick(STOPS));
   machine.disk.syncDelayMs = 2;
   const system = machine.spawn();
-  let plan = await planOf(machine, system, flags);
+  let plan = await planOf(machine, system, flags).catch((error: unknown) => {
+    machine.crash("kill");
+    throw error;
+  });
   const run = async (): Promise<void> => {
     for (const step of plan?.steps ?? []) {
       world.tags.add(`step: ${step.args.filter((arg) => !/\d/.test(arg)).join(" ")}`);

@@ -1,5 +1,5 @@
 import { increment } from "../../../support/counter-machine.js";
-import { seededRandom } from "../../../support/index.js";
+import { type SeededRandom, seededRandom } from "../../../support/index.js";
 import type { Configuration, Layout } from "../layout.js";
 import { union, without } from "../ledger.js";
 import { EMPTY_IMAGE, type Machine, STOPS } from "../machine.js";
@@ -8,6 +8,7 @@ import { type Trace, World } from "../world.js";
 import { describeCall } from "./journal.js";
 import { failOver, readmit } from "./operator.js";
 import { type Arrangement, countersOf, namesOf, orderOf, Sites, siteOf } from "./sites.js";
+import { type StaleEvent, stalePlanScenario } from "./stale-plan.js";
 
 export const SITE_CONFIGURATIONS: readonly Configuration[] = ["raft", "regions"];
 
@@ -59,6 +60,23 @@ export function runSitesSeed(
   const sizes = random.pick(
     SIZES[arrangement].filter((one) => one.reduce((a, b) => a + b) <= nodesMax),
   );
+  const run = seed % 6 === 5 ? stalePlanScenario : scenario;
+  return runOn(arrangement, sizes, random, run, trace);
+}
+
+/** One event between the plan of a regional failover and the start of the recovered node. */
+export function runStalePlan(sizes: readonly number[], event: StaleEvent): Promise<World> {
+  const run = (sites: Sites) => stalePlanScenario(sites, event);
+  return runOn("primary region", sizes, seededRandom(event), run);
+}
+
+function runOn(
+  arrangement: Arrangement,
+  sizes: readonly number[],
+  random: SeededRandom,
+  run: (sites: Sites) => Promise<void>,
+  trace?: Trace,
+): Promise<World> {
   const names = ["eu", "us", "ap"].flatMap((site, at) =>
     Array.from({ length: sizes[at] ?? 0 }, (_, n) => `${site}${n + 1}`),
   );
@@ -71,7 +89,7 @@ export function runSitesSeed(
   const world = new World(layout, random, trace);
   world.tags.add(`${arrangement}: ${sizes.join(" + ")}`);
   trace?.(`${arrangement} ${JSON.stringify(layout)}`);
-  return runScenario(world, () => scenario(new Sites(world, arrangement)));
+  return runScenario(world, () => run(new Sites(world, arrangement)));
 }
 
 async function scenario(sites: Sites): Promise<void> {

@@ -1,14 +1,14 @@
 import { expect, it, onTestFinished } from "vitest";
 import { runsOf } from "../../../support/lane-sampling.js";
 import { SITE_MUTATIONS } from "./mutations.js";
-import { runSitesSeed, SITE_CONFIGURATIONS } from "./scenario.js";
+import { runSitesSeed, runStalePlan, SITE_CONFIGURATIONS } from "./scenario.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(96);
 const SEARCH_SEEDS = 200;
 
 it.each(SITE_CONFIGURATIONS)(
-  "HI-13 HI-14 HI-15 a lost site fails over and returns: %s",
+  "HI-13 HI-14 HI-15 HI-16 a lost site fails over and returns: %s",
   async (configuration) => {
     for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
       const { violations } = await runSitesSeed(configuration, seed);
@@ -26,6 +26,17 @@ it.each([
   ["a node that has missed the end of a switchover", "regions", 980],
 ] as const)("HI-13 a failover succeeds from %s", async (_, configuration, seed) => {
   expect((await runSitesSeed(configuration, seed)).violations).toEqual([]);
+});
+
+it.each([
+  ["the lost site returns", [3, 3]],
+  ["the lost site returns, and is lost again", [1, 2]],
+  ["the lost site returns to the other survivors", [1, 1, 1]],
+  ["the lost site has never left the other survivors", [1, 1, 1]],
+  ["a survivor changes sides", [1, 3]],
+  ["the other survivors are stopped", [1, 3]],
+] as const)("HI-16 no write is lost if, before a failover starts, %s", async (event, sizes) => {
+  expect((await runStalePlan(sizes, event)).violations).toEqual([]);
 });
 
 it.each(SITE_MUTATIONS)(
