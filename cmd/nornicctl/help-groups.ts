@@ -8,7 +8,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Configure and maintain:": ["config", "user", "upgrade", "reclaim"],
   "Back up and restore:": ["backup", "restore", "snapshot", "sqlite"],
   "Manage a Raft cluster:": ["member", "transfer-leader", "step-down"],
-  "Manage a pair:": ["switchover", "failover", "promote", "salvage"],
+  "Manage a pair:": ["switchover", "failover", "promote"],
   "Manage regions:": ["region", "conflicts"],
   "Recover step by step:": [
     "recover",
@@ -19,6 +19,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
     "wal",
     "skip-entry",
     "set-aside",
+    "salvage",
   ],
 };
 const OTHERS = "Other commands:";

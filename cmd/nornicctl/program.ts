@@ -423,7 +423,7 @@ function addStandbyCommands(program: Command, { online }: Actions): void {
 function addSalvageCommands(program: Command, { io, online }: Actions): void {
   const salvage = program
     .command("salvage")
-    .description("recovers writes that a failed primary had not replicated");
+    .description("recovers the writes that a failover has discarded");
   salvage
     .command("list")
     .description("lists the salvage files on the node")

@@ -56,8 +56,8 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       APPLY_DIRECTORY,
     ],
   },
-  // Salvaged writes can still be replayed into a restored state.
-  { movedBy: ["rejoin"], replicationDir: ["salvage"] },
+  // Salvaged writes can still be replayed into the data that replaces this node's.
+  { movedBy: [], replicationDir: ["salvage"] },
   // A rejoin applies only to the data for which it was requested.
   { movedBy: ["restore"], replicationDir: [REJOIN_REQUEST, FILES.rejoining] },
   // Both operations copy the identity, and replace it last. The others describe the node.

@@ -4,7 +4,7 @@ import { closeAllInOrder } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
 import { directoriesIn } from "../data-dir/layout.js";
-import { rejoinIfPending } from "../data-dir/rejoin.js";
+import { pendingRejoin, rejoinIfPending } from "../data-dir/rejoin.js";
 import { clearStartFailure, recordStartFailure } from "../data-dir/start-failure.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
@@ -40,6 +40,8 @@ export async function openNode<Node>(
   try {
     lock = await lockDirectories(directories, system, logger, config.lockTimeoutMs);
     clearStartFailure(config.dataDir);
+    if (pendingRejoin(directories, system.fileSystem) === "requested")
+      await (await import("./salvage-superseded.js")).salvageSuperseded(config, system);
     await rejoinIfPending(directories, system, logger);
     return await open(system, unlock);
   } catch (error) {

@@ -39,10 +39,12 @@ function nextText({ id, recovery, refused_count: refused }: Json): string {
 }
 
 /**
- * Returns the hint for restoring the snapshot saved with a salvage file, or "" if there is none. A
- * snapshot is saved when the earliest unreplicated writes were already compacted out of the log.
+ * Says where to find the earliest unreplicated writes if they were already compacted out of the
+ * log, or returns "". A pair saves a snapshot with the salvage file, and a rejoin keeps the data.
  */
-export function stateText({ id, state }: Json): string {
+export function stateText({ id, state, compacted }: Json): string {
+  if (compacted !== undefined)
+    return `${show(id)} lacks the writes in ${show(compacted)} earlier entries, which were compacted; the data of this node's rejoin has their result: nornicctl set-aside list\n`;
   if (typeof state !== "string") return "";
   const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
   return `${show(id)} lacks the earliest of these writes; this node's salvaged snapshot has them: ${command}\n`;

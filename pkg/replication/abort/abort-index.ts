@@ -4,6 +4,8 @@ import { decodeAbort, toAborted } from "./abort-entry.js";
 
 const READ_BYTES_MAX = 1024 * 1024;
 
+type IndexedLog = Pick<LogStore, "firstIndex" | "last" | "read" | "termAt">;
+
 export interface LoggedAbort {
   /** The index of the command. */
   readonly index: LogIndex;
@@ -13,7 +15,7 @@ export interface LoggedAbort {
 
 /** The aborts in a log. An abort follows its command, so the log is read ahead of the applier. */
 export class AbortIndex {
-  readonly #log: LogStore;
+  readonly #log: IndexedLog;
   /** By the index of the command, in ascending order. Compaction bounds it. */
   readonly #aborts = new Map<number, LoggedAbort>();
   /** The commands whose abort the state machine does not follow yet. */
@@ -21,7 +23,7 @@ export class AbortIndex {
   /** The end of the log at the last scan. */
   #scanned: Position | undefined;
 
-  constructor(log: LogStore) {
+  constructor(log: IndexedLog) {
     this.#log = log;
   }
 

@@ -95,9 +95,9 @@ const TABLE = {
   "switch over": { ...PAIR, args: { target: string }, routes: ["POST /admin/switchover"] },
   "pause failover": { ...PAIR, args: { for_ms: integer }, routes: ["POST /admin/failover/pause"] },
   "resume failover": { ...PAIR, routes: ["POST /admin/failover/resume"] },
-  "list salvage": { ...PAIR, routes: ["GET /admin/salvage"] },
+  "list salvage": { ...REPLICATED, routes: ["GET /admin/salvage"] },
   "show salvage": {
-    ...PAIR,
+    ...REPLICATED,
     args: {
       id: string,
       after: { ...integer, minimum: 0, ...cursor },
@@ -106,12 +106,16 @@ const TABLE = {
     routes: ["GET /admin/salvage/:id"],
   },
   "replay salvage": {
-    ...PAIR,
+    ...REPLICATED,
     ...BULK,
     args: { id: string, force: boolean },
     routes: ["POST /admin/salvage/:id/replay"],
   },
-  "discard salvage": { ...PAIR, args: { id: string }, routes: ["POST /admin/salvage/:id/discard"] },
+  "discard salvage": {
+    ...REPLICATED,
+    args: { id: string },
+    routes: ["POST /admin/salvage/:id/discard"],
+  },
 
   "region status": { ...REGIONS, routes: ["GET /admin/region"] },
   "promote region": {

@@ -5,6 +5,16 @@ import { ANY } from "../options/rules.js";
 import type { Mode } from "../replicator.js";
 import type { KeepReplicaResult, RoundReport } from "../verification/report.js";
 import { BaseReplicator, type OperationOptions } from "./base-replicator.js";
+import type {
+  FileResponse,
+  ReplayResponse,
+  SalvageFile,
+  SalvagePage,
+  SalvagePageOptions,
+  SalvageReplayOptions,
+  SalvageReplayResult,
+  WriteResponse,
+} from "./salvage-types.js";
 
 export interface TransferOptions extends OperationOptions {
   /** The id of the next leader. Default: the most up-to-date node. */
@@ -41,6 +51,9 @@ interface VerifyResponse extends VerificationResult {
   readonly then?: VerifyResponse | null;
 }
 
+const REPLAY_OPTIONS = operationOptions<SalvageReplayOptions>({ force: ANY });
+const PAGE_OPTIONS = operationOptions<SalvagePageOptions>({ after: ANY, limit: ANY });
+
 /** The operations of every mode with several nodes. Any node accepts them. */
 export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M> {
   /** Hands leadership to another node without losing a write. */
@@ -76,5 +89,58 @@ export abstract class ClusterReplicator<M extends Mode> extends BaseReplicator<M
   /** Role changes that this node has recorded. */
   failovers(options?: OperationOptions): Promise<readonly FailoverEvent[]> {
     return this.admin("failovers", {}, options);
+  }
+
+  /** The salvage files of this node. */
+  async listSalvage(options?: OperationOptions): Promise<readonly SalvageFile[]> {
+    const { files }: { files: FileResponse[] } = await this.admin("list salvage", {}, options);
+    return files.map((file) => ({
+      id: file.id,
+      firstIndex: file.first,
+      lastIndex: file.last,
+      commands: file.commands,
+      sizeBytes: file.size_bytes,
+      createdAt: file.at,
+      replayedAt: file.replayed_at,
+      pending: file.pending,
+    }));
+  }
+
+  async readSalvage(id: string, given?: SalvagePageOptions): Promise<SalvagePage> {
+    type Response = { entries: WriteResponse[]; after: number | null };
+    const { after: cursor, limit, ...options } = PAGE_OPTIONS.check(given, this.logger);
+    const args = { id, after: cursor, limit };
+    const { entries, after }: Response = await this.admin("show salvage", args, options);
+    const writes = entries.map(
+      ({ index, term, type, request_id, operations, data, sql, rejected }) => {
+        return {
+          index,
+          term,
+          type,
+          requestId: request_id,
+          json: operations,
+          base64: data,
+          sql,
+          rejected,
+        };
+      },
+    );
+    return { writes, next: after };
+  }
+
+  /**
+   * Sends the writes of a salvage file to the primary under their original request ids. Idempotent.
+   * @throws ReplicationError `CONFLICT` for a SQLite file, and for a state machine without `force`
+   */
+  async replaySalvage(id: string, given?: SalvageReplayOptions): Promise<SalvageReplayResult> {
+    const { force, ...options } = REPLAY_OPTIONS.check(given, this.logger);
+    const report: ReplayResponse = await this.admin("replay salvage", { id, force }, options);
+    const { applied, known, refused_count, refused } = report;
+    return { applied, duplicates: known, refusedCount: refused_count, refused };
+  }
+
+  /** Deletes a salvage file, and with it the only copy of its writes that were not replayed. */
+  async discardSalvage(id: string, options?: OperationOptions): Promise<void> {
+    await this.admin("discard salvage", { id }, options);
   }
 }

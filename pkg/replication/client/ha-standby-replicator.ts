@@ -1,4 +1,4 @@
-import type { JsonValue, Position } from "../../base/index.js";
+import type { Position } from "../../base/index.js";
 import { operationOptions } from "../options/call-options.js";
 import { ANY } from "../options/rules.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
@@ -30,93 +30,7 @@ export interface FailoverPauseResult {
   readonly failed: readonly { readonly node: string; readonly reason: string }[];
 }
 
-/**
- * A file of writes that a former primary had logged and the new primary lacks, kept so that an
- * operator can replay or discard them.
- */
-export interface SalvageFile {
-  readonly id: string;
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  readonly commands: number;
-  readonly sizeBytes: number;
-  /** Creation time of the file, in Unix milliseconds. */
-  readonly createdAt: number;
-  readonly replayedAt: number | null;
-  /** Whether the file may hold a write that has not been recovered. */
-  readonly pending?: boolean | undefined;
-}
-
-export interface SalvagedWrite {
-  readonly index: number;
-  readonly term: number;
-  readonly requestId: string | undefined;
-  /** The write's command type code, as in `Command.type`. */
-  readonly type: number;
-  /** `Command.data` parsed as JSON; undefined if it is not JSON. */
-  readonly json: JsonValue | undefined;
-  /** `Command.data` in base64; undefined if it is JSON. */
-  readonly base64: string | undefined;
-  /** For a SQLite file: the statements, with their parameters as literals. */
-  readonly sql?: string | undefined;
-  /** True if the write is known to have had no effect on the former primary. */
-  readonly rejected?: boolean | undefined;
-}
-
-export interface SalvageReplayOptions extends OperationOptions {
-  /** Confirms that the commands of a state machine are right for the new primary's data. */
-  readonly force?: boolean | undefined;
-}
-
-export interface SalvagePageOptions extends OperationOptions {
-  /** Pagination cursor: the `next` value of the previous page. */
-  readonly after?: number | undefined;
-  /** Page size, from 1 to 1,000. Default: 1,000. */
-  readonly limit?: number | undefined;
-}
-
-export interface SalvagePage {
-  readonly writes: readonly SalvagedWrite[];
-  /** Cursor to pass as `after` for the next page; null on the last page. */
-  readonly next: number | null;
-}
-
-export interface SalvageReplayResult {
-  readonly applied: number;
-  /** Number of writes that were skipped because their request id had already been applied. */
-  readonly duplicates: number;
-  readonly refusedCount: number;
-  /** The first 1,000 replayed writes that were refused, with their errors. */
-  readonly refused: readonly {
-    readonly index: number;
-    readonly code: string;
-    readonly message: string;
-  }[];
-}
-
-interface FileResponse extends Pick<SalvageFile, "id" | "commands" | "pending"> {
-  readonly first: number;
-  readonly last: number;
-  readonly size_bytes: number;
-  readonly at: number;
-  readonly replayed_at: number | null;
-}
-
-interface WriteResponse
-  extends Pick<SalvagedWrite, "index" | "term" | "type" | "sql" | "rejected"> {
-  readonly request_id?: string;
-  readonly operations?: JsonValue;
-  readonly data?: string;
-}
-
-interface ReplayResponse extends Pick<SalvageReplayResult, "applied" | "refused"> {
-  readonly known: number;
-  readonly refused_count: number;
-}
-
 const PROMOTE_OPTIONS = operationOptions<PromoteOptions>({ force: ANY, othersStopped: ANY });
-const REPLAY_OPTIONS = operationOptions<SalvageReplayOptions>({ force: ANY });
-const PAGE_OPTIONS = operationOptions<SalvagePageOptions>({ after: ANY, limit: ANY });
 
 /**
  * Mode `ha_standby`: a primary streams its WAL to standbys, and acknowledges a write as its sync
@@ -151,57 +65,5 @@ export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
 
   resumeFailover(options?: OperationOptions): Promise<FailoverPauseResult> {
     return this.admin("resume failover", {}, options);
-  }
-
-  async listSalvage(options?: OperationOptions): Promise<readonly SalvageFile[]> {
-    const { files }: { files: FileResponse[] } = await this.admin("list salvage", {}, options);
-    return files.map((file) => ({
-      id: file.id,
-      firstIndex: file.first,
-      lastIndex: file.last,
-      commands: file.commands,
-      sizeBytes: file.size_bytes,
-      createdAt: file.at,
-      replayedAt: file.replayed_at,
-      pending: file.pending,
-    }));
-  }
-
-  async readSalvage(id: string, given?: SalvagePageOptions): Promise<SalvagePage> {
-    type Response = { entries: WriteResponse[]; after: number | null };
-    const { after: cursor, limit, ...options } = PAGE_OPTIONS.check(given, this.logger);
-    const args = { id, after: cursor, limit };
-    const { entries, after }: Response = await this.admin("show salvage", args, options);
-    const writes = entries.map(
-      ({ index, term, type, request_id, operations, data, sql, rejected }) => {
-        return {
-          index,
-          term,
-          type,
-          requestId: request_id,
-          json: operations,
-          base64: data,
-          sql,
-          rejected,
-        };
-      },
-    );
-    return { writes, next: after };
-  }
-
-  /**
-   * Sends the writes of a salvage file to the primary under their original request ids. Idempotent.
-   * @throws ReplicationError `CONFLICT` for a SQLite file, and for a state machine without `force`
-   */
-  async replaySalvage(id: string, given?: SalvageReplayOptions): Promise<SalvageReplayResult> {
-    const { force, ...options } = REPLAY_OPTIONS.check(given, this.logger);
-    const report: ReplayResponse = await this.admin("replay salvage", { id, force }, options);
-    const { applied, known, refused_count, refused } = report;
-    return { applied, duplicates: known, refusedCount: refused_count, refused };
-  }
-
-  /** Deletes a salvage file, and with it the only copy of its writes that were not replayed. */
-  async discardSalvage(id: string, options?: OperationOptions): Promise<void> {
-    await this.admin("discard salvage", { id }, options);
   }
 }

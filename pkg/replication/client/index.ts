@@ -19,12 +19,6 @@ export {
   HaStandbyReplicator,
   type PromoteOptions,
   type PromotionResult,
-  type SalvagedWrite,
-  type SalvageFile,
-  type SalvagePage,
-  type SalvagePageOptions,
-  type SalvageReplayOptions,
-  type SalvageReplayResult,
 } from "./ha-standby-replicator.js";
 export {
   type ConflictChoice,
@@ -45,3 +39,11 @@ export type AnyReplicator =
   | HaStandbyReplicator
   | RaftReplicator
   | MultiRegionReplicator;
+export type {
+  SalvagedWrite,
+  SalvageFile,
+  SalvagePage,
+  SalvagePageOptions,
+  SalvageReplayOptions,
+  SalvageReplayResult,
+} from "./salvage-types.js";

@@ -3,15 +3,13 @@ import type { Effect } from "../driver/effects.js";
 import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
 import type { PromiseFile } from "../driver/peers/promise-file.js";
 import type { Arbiter } from "../ports/index.js";
+import type { SalvageSnapshots } from "../salvage/salvage-snapshots.js";
 import type { HaEffect } from "./core/effects.js";
 import type { SyncMode } from "./core/options.js";
 import type { HaCore } from "./core/step.js";
 import type { FailoverPause } from "./failover-pause.js";
 import type { InstallMarker } from "./install-marker.js";
 import type { PeerAddress } from "./peers.js";
-import type { SalvageFiles } from "./salvage/salvage-files.js";
-import type { SalvageRules } from "./salvage/salvage-rules.js";
-import type { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
 
 /** The effects that the driver leaves to this mode. */
 export type HaOwnEffect = Exclude<HaEffect, Pick<Effect, "kind">>;
@@ -49,7 +47,6 @@ export interface HaSettings extends PeerSettings {
 
 export interface OpenHaStandbyDeps extends PeerDeps<HaSettings> {
   readonly clusterId: string;
-  readonly salvageRules?: SalvageRules | undefined;
   readonly arbiter: Arbiter;
 }
 
@@ -59,7 +56,6 @@ export interface HaModeDeps
   readonly core: HaCore;
   readonly open: boolean;
   readonly installing: InstallMarker;
-  readonly salvage: SalvageFiles;
   readonly salvageSnapshots: SalvageSnapshots;
   readonly pause: FailoverPause;
   readonly metrics: Metrics;

@@ -9,6 +9,7 @@ import { READ_HERE } from "../forwarding/index.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
 import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
+import { SALVAGE_READ_BYTES } from "../salvage/salvage-files.js";
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
 import { arbiterRehearsal } from "./arbiter-rehearsal.js";
@@ -24,8 +25,6 @@ import { NodeNames } from "./node-names.js";
 import { HA_EVENTS } from "./notes.js";
 import { HaPeers } from "./peers.js";
 import { HaRouter } from "./router.js";
-import { SalvageCommands } from "./salvage/salvage-commands.js";
-import { SALVAGE_READ_BYTES } from "./salvage/salvage-files.js";
 import { HaSnapshots } from "./snapshots.js";
 import { WalStreamer } from "./wal-streamer.js";
 
@@ -48,7 +47,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
   readonly #applied: AppliedWaits;
-  readonly #salvage: SalvageCommands;
   readonly #metrics: HaMetrics;
   #probeMs: number;
 
@@ -79,12 +77,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       },
       requestIndex: (callback) => this.submitRequest({ kind: "read" }, callback),
       replicas: () => this.otherMembers(),
-    });
-    this.#salvage = new SalvageCommands({
-      files: deps.salvage,
-      rules: deps.salvageRules ?? {},
-      primary: () => this.leader(),
-      offer: (writes) => this.router.offer(writes),
     });
     this.#applied = new AppliedWaits({
       timers: deps.timers,
@@ -205,7 +197,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
    * truncates them only after the file is durable.
    */
   async #writeSalvageFile(effect: Extract<HaOwnEffect, { kind: "salvage" }>): Promise<void> {
-    const { own, log, salvage, salvageRules, salvageSnapshots, logger } = this.#deps;
+    const { own, log, salvageRules, salvageSnapshots, logger } = this.#deps;
     const { id, from, upTo, epoch, primary, state } = effect;
     const first = { index: from, term: log.termAt(from) ?? log.base.term };
     const origin = { node: own.id, primary, epoch, first, last: upTo };
@@ -214,7 +206,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       const rejected = salvageRules?.findRejected?.(entries);
       return entries.map((entry, at) => ({ ...entry, isRejected: rejected?.[at] }));
     };
-    const file = await salvage.write(
+    const file = await this.salvageFiles.write(
       origin,
       read,
       state ? () => salvageSnapshots.keep() : undefined,
@@ -278,7 +270,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override protocolHealth(): ModeHealth {
-    const health = haHealth({
+    return haHealth({
       ...this.#deps,
       state: this.host.state(),
       lagMs: this.#metrics.lagMs(),
@@ -289,7 +281,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       withNames: (text) => this.#names.replaceIds(text),
       arbiterError: this.#lease.error(this.host.state().lead !== null),
     });
-    return { ...health, problems: [...health.problems, ...this.#salvage.problems()] };
   }
 
   protected override rehearsals(): readonly Rehearsal[] {
@@ -390,8 +381,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   protected override taskOf(command: AdminCommand): AdminTask | undefined {
     const { action, args } = command;
     if (action === READ_HERE) return () => this.host.withImmediateApply(() => this.#readHere());
-    const task = this.#deps.pause.work(action, args) ?? this.#salvage.work(action, args);
-    return task ?? super.taskOf(command);
+    return this.#deps.pause.work(action, args) ?? super.taskOf(command);
   }
 
   protected override onStateChange(): void {

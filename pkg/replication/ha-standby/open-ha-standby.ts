@@ -2,14 +2,14 @@ import { join } from "node:path";
 import { noMetrics } from "../../runtime/index.js";
 import { PromiseFile } from "../driver/peers/promise-file.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
+import { SALVAGE_DIRECTORY } from "../salvage/salvage-files.js";
+import { SalvageSnapshots } from "../salvage/salvage-snapshots.js";
 import { DEFAULT_HA_LIMITS, type HaTicks } from "./core/options.js";
 import { createHaCore } from "./core/step.js";
 import { FailoverPause } from "./failover-pause.js";
 import { InstallMarker } from "./install-marker.js";
 import { HaMode } from "./mode.js";
 import type { HaSettings, HaTiming, OpenHaStandbyDeps } from "./mode-deps.js";
-import { SalvageFiles } from "./salvage/salvage-files.js";
-import { SalvageSnapshots } from "./salvage/salvage-snapshots.js";
 
 /** The default lease TTL of the last release that stores no promise. */
 const UNSTORED_PROMISE_MS = 1_200;
@@ -25,7 +25,6 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
   const installing = new InstallMarker(fileSystem, directory);
   await finishInstall(installing, stateMachine, log);
   const timing = toTiming(settings);
-  const salvageFolder = join(directory, "salvage");
   const promises = await PromiseFile.open(deps, timing.leaseTtlMs, UNSTORED_PROMISE_MS);
   return new HaMode({
     ...deps,
@@ -38,8 +37,10 @@ export async function openHaStandby(deps: OpenHaStandbyDeps): Promise<HaMode> {
     open: settings.open === true,
     installing,
     pause: FailoverPause.open({ ...deps, metrics }),
-    salvage: new SalvageFiles({ ...deps, directory: salvageFolder }),
-    salvageSnapshots: new SalvageSnapshots({ ...deps, directory: salvageFolder }),
+    salvageSnapshots: new SalvageSnapshots({
+      ...deps,
+      directory: join(directory, SALVAGE_DIRECTORY),
+    }),
     metrics,
     timing,
   });

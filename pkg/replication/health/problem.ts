@@ -101,7 +101,7 @@ export interface HealthProblem {
    * - `warning`: a risk, or a state that may be intended.
    */
   readonly severity: "critical" | "error" | "degraded" | "unknown" | "warning";
-  /** The other member or region that the problem concerns. */
+  /** The other member, the region or the salvage file that the problem concerns. */
   readonly subject?: string | undefined;
   /** In a list for the whole cluster: the other member that reports the problem. */
   readonly reportedBy?: string | undefined;

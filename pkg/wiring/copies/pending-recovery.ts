@@ -63,7 +63,9 @@ export function findObstacles(recovery: PendingRecovery, peers: readonly PeerCop
     const { id: member, state, leaderId = null, unknown } = peer;
     const reason = unknown[0] === undefined ? "" : `: ${unknown[0].reason}`;
     if (lost.includes(member) && hasResponded(peer))
-      return [{ kind: "active", member, cause: `${member} was declared lost, and responds${reason}` }];
+      return [
+        { kind: "active", member, cause: `${member} was declared lost, and responds${reason}` },
+      ];
     if (state === "leader") return [{ kind: "active", member, cause: `${member} leads` }];
     if (leaderId !== null && leaderId !== kept.holder)
       return [{ kind: "active", member: leaderId, cause: followsText(peer) }];

@@ -6,7 +6,6 @@ import { nodeHttpClient } from "../../runtime/node/http-client.js";
 import type { ClusterTransports } from "./cluster-transports.js";
 import type { HaSetup } from "./node-setup.js";
 import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
-import { salvageRulesOf } from "./salvage-rules.js";
 
 const HANDSHAKE_MS_MIN = 1_000;
 
@@ -29,7 +28,6 @@ export function openHaMode(
   return openHaStandby({
     ...peerDepsOf(deps, log),
     settings,
-    salvageRules: salvageRulesOf(deps),
     transport,
     arbiter: openArbiter(arbiter, {
       transport,

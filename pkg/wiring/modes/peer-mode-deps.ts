@@ -1,6 +1,7 @@
 import { storedKind } from "../../data-dir/stored-kinds.js";
 import type { ReplicationLimits } from "../../replication/limits.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
+import type { SalvageRules } from "../../replication/salvage/salvage-rules.js";
 import type { SetAside } from "../../replication/set-aside/index.js";
 import type { SkipList } from "../../replication/skip/skip-list.js";
 import type { FormatLevelCache } from "../../replication/upgrade/index.js";
@@ -12,6 +13,7 @@ import type { CommandRules } from "../kinds/command-rules.js";
 import type { KindTraits } from "../kinds/state-kind.js";
 import type { NodeSystem } from "../node-system.js";
 import type { ClusterTransports } from "./cluster-transports.js";
+import { findRejected } from "./find-rejected.js";
 import type { ClusterPort, NodeSetup } from "./node-setup.js";
 
 export interface OpenModeDeps {
@@ -48,9 +50,20 @@ export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
     reserveBytes,
     stalenessMsMax: deps.limits.stalenessMsMax,
     sharedSettings,
+    salvageRules: salvageRulesOf(deps),
   };
   const ofState = { stateMachine, setAside, aborting, evidence, level };
   return { ...system, ...ofNode, ...ofState, log, logger, metrics };
+}
+
+function salvageRulesOf({ kind, rules, evidence, skips }: OpenModeDeps): SalvageRules {
+  return {
+    guards: rules?.guards,
+    toSql: rules?.commandToSql,
+    replayHazard: kind.unsupported.salvageReplay,
+    findRejected: (entries) =>
+      findRejected(entries, skips?.filter(entries) ?? entries, evidence?.files),
+  };
 }
 
 /** Opens a transport that announces this node's identity, format level and kind of state. */

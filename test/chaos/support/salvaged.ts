@@ -1,5 +1,5 @@
 import path from "node:path";
-import { SalvageFiles } from "../../../pkg/replication/ha-standby/salvage/salvage-files.js";
+import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.js";
 import { nodeFileSystem, systemClock, systemTimers } from "../../../pkg/runtime/node/index.js";
 import type { RaftNode } from "./raft-cluster.js";
 

@@ -6,13 +6,13 @@ import { PromiseFile } from "../../../pkg/replication/driver/peers/promise-file.
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
 import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.js";
-import { SalvageFiles } from "../../../pkg/replication/ha-standby/salvage/salvage-files.js";
 import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.js";
 import {
   encodeMembership,
   type Membership,
 } from "../../../pkg/replication/raft/core/membership.js";
 import { MembersFile } from "../../../pkg/replication/raft/membership/members-file.js";
+import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.js";
 import { encodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
 import { StagedFile } from "../../../pkg/replication/snapshot/staged-file.js";
 import type { Marker } from "../../../pkg/replication/verification/core/messages.js";

@@ -40,8 +40,37 @@ export async function expectReported(node: TestNode, isReported: boolean): Promi
   await (isReported ? expect(listing).rejects.toThrow(/exit 2.*is pending/s) : listing);
 }
 
+/** Recovers one member without the last writes of the leader, which then rejoins with the others. */
+async function supersede(cluster: Cluster, write: (leader: TestNode) => Promise<unknown>) {
+  const former = cluster.leader;
+  const primary = cluster.except(former).at(-1) as TestNode;
+  const old = cluster.except(primary);
+  await cluster.converge();
+  await primary.stop();
+  await write(former);
+  for (const { network } of old) network.cut();
+  await Promise.all(old.map((node) => node.stop()));
+  await primary.offline("recover", "--yes", "--lost", old.map(({ id }) => id).join());
+  await primary.start();
+  await primary.handle.ready();
+  for (const node of old) await node.rejoin();
+  for (const { network } of old) network.heal();
+  await Promise.all(old.map((node) => node.start()));
+  await Promise.all(old.map(({ handle }) => handle.ready({ timeoutMs: 60_000 })));
+  for (const node of old.filter((one) => one !== former))
+    for (const { id } of await pairOf(node).listSalvage()) await pairOf(node).discardSalvage(id);
+  // The voters return to the first region, as the harness expects.
+  if (cluster.layout === "primary_region")
+    await expect.poll(() => former.admin("region", "promote")).toBeDefined();
+  await cluster.start();
+  const files = await pairOf(former).listSalvage();
+  expect(files).toMatchObject([{ pending: true }]);
+  return { former, primary, id: files[0]!.id };
+}
+
 async function loseOneWrite(cluster: Cluster) {
-  const lost = await loseWrites(cluster, (node) => node.put("lost-key", "lost-value"));
+  const lose = cluster.mode === "ha_standby" ? loseWrites : supersede;
+  const lost = await lose(cluster, (node) => node.put("lost-key", "lost-value"));
   await cluster.put(lost.primary);
   expect(await lost.former.admin("salvage", "show", lost.id)).toMatch(/lost-key.*lost-value/);
   await expectReported(lost.former, true);
@@ -57,9 +86,10 @@ async function expectRecovered(cluster: Cluster, former: TestNode, id: string): 
 
 export const salvage: readonly Guarantee[] = [
   {
-    title: "LW-5 LW-6 a write that a failover left behind is shown, and reported until recovered",
+    title:
+      "LW-5 LW-6 LW-7 a write that a failover left behind is shown, and reported until recovered",
     setup: ASYNC_PAIR,
-    modes: ["ha_standby"],
+    modes: ["ha_standby", "raft"],
     async run(cluster) {
       const { former, id } = await loseOneWrite(cluster);
       await expect(scriptOf(former, id)).rejects.toThrow("only the writes of a SQLite file");

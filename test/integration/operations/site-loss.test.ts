@@ -8,9 +8,11 @@ import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import { GatedNetwork } from "../../../cmd/testing/gated-network.js";
 import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
+import type { RaftReplicator } from "../../../pkg/api/index.js";
 import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
 import { sqliteFile } from "../../../pkg/data-dir/layout.js";
 import type { Network, Stream } from "../../../pkg/runtime/index.js";
+import { scriptOf } from "../../guarantees/cases/salvage.js";
 import { sqlite } from "../../guarantees/drivers/sqlite.js";
 import { TestNode } from "../../guarantees/harness/node.js";
 import { repetition } from "../../support/lane-sampling.js";
@@ -175,6 +177,13 @@ async function setAsideIds(node: TestNode): Promise<unknown[]> {
   });
 }
 
+async function salvageScript(node: TestNode): Promise<string> {
+  const files = await (node.replicator as RaftReplicator).listSalvage();
+  expect(files).toMatchObject([{ pending: true }]);
+  expect(await doctor(node)).toContain("review nornicctl salvage script ID");
+  return scriptOf(node, files[0].id);
+}
+
 async function votersOf({ id, handle }: TestNode): Promise<string[]> {
   const { peers } = await handle.health();
   return [id, ...peers.filter(({ role }) => role !== "learner").map((peer) => peer.id)].sort();
@@ -232,6 +241,10 @@ async function loseAndReturn(
     await expect.poll(async () => (await handle.health()).leaderId).toMatch(/^us/);
   await ready(nodes);
   expect(await endLoad()).toEqual([]);
+  if (isLossy && fate !== "empty") {
+    const scripts = await Promise.all(old.map(salvageScript));
+    for (const id of missing) expect(scripts.join()).toContain(`request id-${id}\n`);
+  }
   await journal.verify(nodes);
 }
 
@@ -389,4 +402,34 @@ it("a learner follows the one that was recovered, or learns from doctor that it 
   await us1.admin(...command.split(" "));
   await ready(survivors);
   await journal.verify(survivors);
+});
+
+it("LW-7 a salvage file names the superseded entries that its log had compacted", async () => {
+  const { nodes, old, survivors, start } = await deploy("raft", [1, 1]);
+  const [[eu1], [us1]] = [old, survivors];
+  const journal = new Journal();
+  await us1.stop();
+  await eu1.stop();
+  const env = { ...eu1.env, NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "0" };
+  await eu1.open({ env }, { migrations: [SCHEMA], limits: { segmentEntries: 4 } });
+  await ready([eu1]);
+  // A leader retains the entries that a member lacks.
+  await (eu1.replicator as RaftReplicator).removeMember("us1");
+  for (let count = 0; count < 20; count += 1) await journal.transfer(eu1);
+  await eu1.replicator.compact();
+  await journal.transfer(eu1);
+  await eu1.stop();
+  await us1.ctl("recover", "--yes", "--lost", "eu1");
+  await start([us1]);
+  await start([eu1]);
+  await expect.poll(() => eu1.logged("node_superseded")).toHaveLength(1);
+  await eu1.stop();
+  const [, id] = /salvage show (\S+)/.exec(await eu1.ctl("rejoin", "--yes"));
+  await start([eu1]);
+  await ready(nodes);
+  const gap = /lacks the writes in \d+ earlier entries.*set-aside list/;
+  await expect(eu1.admin("salvage", "list")).rejects.toThrow(gap);
+  await expect(scriptOf(eu1, id)).rejects.toThrow(gap);
+  expect(await eu1.admin("salvage", "show", id)).toContain("id-20");
+  expect(await setAsideIds(eu1)).toHaveLength(21);
 });

@@ -191,8 +191,8 @@ export class Machine extends SimNode {
   }
 
   /** The writes in salvage files, and in the data that a repair has set aside. */
-  setAside(): Writes {
-    const files = [...this.disk.snapshotFiles()].filter(([path]) => /salvage|aside/.test(path));
+  setAside(paths = /salvage|aside/): Writes {
+    const files = [...this.disk.snapshotFiles()].filter(([path]) => paths.test(path));
     return union(...files.map(([, bytes]) => writesInBytes(bytes)));
   }
 }

@@ -1,4 +1,5 @@
 import { existsSync, statSync } from "node:fs";
+import { isNoSpace } from "../../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { type DataDirectories, databaseFile, sqliteFile } from "../../../../pkg/data-dir/layout.js";
 import {
@@ -11,8 +12,8 @@ import {
 import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
 import { spaceShortage } from "../../../../pkg/replication/ports/disk-space.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemRandom } from "../../../../pkg/runtime/node/random.js";
-import { systemClock } from "../../../../pkg/runtime/node/time.js";
+import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure, usageError } from "../../failure.js";
 import type { CommandResult } from "../../output.js";
@@ -57,7 +58,7 @@ export async function rejoinNode(
   }
   if (yes && !ignoreSpace) checkSpace(directories, loaded.config.diskReserveBytes);
   const { json, text } = yes
-    ? await execute(directories)
+    ? await execute(directories, () => salvage(loaded, ignoreSpace))
     : {
         json: { state: pending ?? "unchanged" },
         text: pending ? REQUESTED : `nothing was changed\n${choicesText(sides)}`,
@@ -84,7 +85,20 @@ function checkSpace(directories: DataDirectories, reserveBytes: number): void {
 const REQUESTED =
   "the next start sets this node's data aside, including the writes until then\nnext: restart the node; to keep its data: nornicctl rejoin --cancel\n";
 
-async function execute(directories: DataDirectories): Promise<CommandResult> {
+/** With `ignoreSpace`, a full disk leaves the writes in the set-aside data only. */
+function salvage({ config }: LoadedConfig, ignoreSpace = false): Promise<string | undefined> {
+  return salvageSuperseded(config, nodeSystem()).catch((error: unknown) => {
+    if (!isNoSpace(error)) throw error;
+    if (ignoreSpace) return undefined;
+    const cause = "nothing was changed: the disk has no space for the salvage file";
+    throw new Failure(EXIT.failed, "STORAGE_FULL", cause, "free disk space, or add --ignore-space");
+  });
+}
+
+async function execute(
+  directories: DataDirectories,
+  writeSalvageFile?: () => Promise<string | undefined>,
+): Promise<CommandResult> {
   const fileSystem = nodeFileSystem();
   const lock = await new RestoreTarget(directories, fileSystem).lock().catch((error: unknown) => {
     // A state machine that the application opens is already open when the replicator starts.
@@ -97,18 +111,16 @@ async function execute(directories: DataDirectories): Promise<CommandResult> {
     return { exit: EXIT.ok, json: { state: "requested" }, text: REQUESTED };
   }
   try {
-    const kept = await rejoin(directories, {
-      fileSystem,
-      clock: systemClock,
-      random: systemRandom,
-    });
+    const file = await writeSalvageFile?.();
+    const kept = await rejoin(directories, nodeSystem());
     const ownFiles = [kept, directories.dataDir].some((dataDir) =>
       holdsState({ ...directories, dataDir }, fileSystem),
     )
       ? ""
       : "if the application's state machine has its own files, move them there too; then ";
-    const text = `the old data is in ${kept}\nnext: ${ownFiles}start the node; it copies the data of the others\n`;
-    return { exit: EXIT.ok, json: { state: "set_aside", kept }, text };
+    const review = file ? `; then review the discarded writes: nornicctl salvage show ${file}` : "";
+    const text = `the old data is in ${kept}\nnext: ${ownFiles}start the node; it copies the data of the others${review}\n`;
+    return { exit: EXIT.ok, json: { state: "set_aside", kept, salvage: file }, text };
   } finally {
     lock.release();
   }

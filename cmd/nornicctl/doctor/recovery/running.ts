@@ -44,10 +44,16 @@ export async function planRunning(node: RunningNode): Promise<Plan | undefined> 
   ].filter((plan) => plan !== undefined);
   // A state that may be intended, and lasts, must not hide another problem.
   const plan = plans.find(({ isOptional }) => !isOptional) ?? plans[0];
-  const maySalvage = health.mode === "ha_standby" && health.healthy === true;
+  const mayHaveFiles = health.mode === "ha_standby" || problems.some(isAboutSalvage);
+  const maySalvage = mayHaveFiles && health.healthy === true;
   return maySalvage && (plan === undefined || options.keep === "salvage")
     ? planSalvage(node)
     : plan;
+}
+
+/** The same code also reports a superseded history of the backup, also in earlier releases. */
+function isAboutSalvage({ code, subject }: RunningNode["problems"][number]): boolean {
+  return code === "writes_left_behind" && subject !== undefined;
 }
 
 /** Only the leader knows the state of the other members and regions. */

@@ -2,6 +2,7 @@ import type { NodeId } from "../../../base/index.js";
 import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../../runtime/index.js";
 import type { Rehearsal } from "../../health/rehearsals.js";
 import type { LogStore, StateMachine, Transport } from "../../ports/index.js";
+import type { SalvageRules } from "../../salvage/salvage-rules.js";
 import type { SetAside } from "../../set-aside/index.js";
 import type { FormatLevelCache } from "../../upgrade/index.js";
 import type { EvidenceDeps } from "../../verification/evidence.js";
@@ -35,6 +36,7 @@ export interface PeerDeps<Settings extends PeerSettings = PeerSettings> extends 
   readonly log: LogStore;
   readonly stateMachine: StateMachine;
   readonly setAside: SetAside;
+  readonly salvageRules?: SalvageRules | undefined;
   readonly evidence?: EvidenceDeps | undefined;
   /** Undefined if no command of the state machine can be aborted. */
   readonly aborting?: AbortView | undefined;

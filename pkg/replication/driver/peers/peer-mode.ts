@@ -30,6 +30,8 @@ import {
 } from "../../ports/index.js";
 import { CatchUp, type ReplicaPosition } from "../../progress/index.js";
 import type { Divergence, ReadLevel } from "../../replicator.js";
+import { SalvageCommands } from "../../salvage/salvage-commands.js";
+import { SALVAGE_DIRECTORY, SalvageFiles } from "../../salvage/salvage-files.js";
 import type { SnapshotTransfers, SnapshotTransfersHost } from "../../snapshot/index.js";
 import {
   FORMAT_QUERY,
@@ -57,7 +59,12 @@ import { GRANT_MS } from "../read-lease.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
 import { COORDINATE_ACTION } from "../write-gate.js";
 import { AdminRouter } from "./admin-router.js";
-import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "./admin-rpc.js";
+import {
+  callAdminCommand,
+  callLeaderCommand,
+  handleAdminCommand,
+  toReplicationError,
+} from "./admin-rpc.js";
 import { ApplyDelay } from "./apply-delay.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
@@ -117,6 +124,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #applyDelay: ApplyDelay;
   readonly #staleness: StalenessBound | undefined;
   readonly #rehearsals: Rehearsals;
+  readonly #salvage: SalvageCommands;
   readonly #catchUp = new CatchUp();
   /** The problems of this node's secret and configuration files, as its client last gave them. */
   #fileProblems: readonly HealthProblem[] = [];
@@ -129,6 +137,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   #closing: Promise<void> | undefined;
 
   protected readonly failovers: FailoverLog;
+  protected readonly salvageFiles: SalvageFiles;
   protected readonly verification: Verification;
   protected readonly upgrade: Upgrade;
   protected readonly initialLevel: InitialLevel;
@@ -152,6 +161,14 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#staleness = this.#openStalenessBound();
     this.#rehearsals = this.#openRehearsals();
     this.failovers = FailoverLog.open(deps);
+    const salvageDirectory = join(deps.directory, SALVAGE_DIRECTORY);
+    this.salvageFiles = new SalvageFiles({ ...deps, directory: salvageDirectory });
+    this.#salvage = new SalvageCommands({
+      files: this.salvageFiles,
+      rules: deps.salvageRules ?? {},
+      primary: () => this.leader(),
+      offer: (writes) => this.router.offer(writes),
+    });
     this.admin = new AdminRouter({
       self: deps.own.id,
       leader: () => this.leader(),
@@ -338,6 +355,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       health.faultTolerance = { now: "possibly no loss of a node", ...health.faultTolerance };
     const problems = [
       ...health.problems,
+      ...this.#salvage.problems(),
       ...rehearsed,
       ...problemIf("wrong_kind", this.leader() === null && conflicts[0]?.reason),
       ...this.sharedSettings.backupProblems(),
@@ -554,13 +572,15 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override administer(command: AdminCommand, settle: SettleAdminCommand): void {
     const task = this.#clientTaskOf(command);
     if (task === undefined) this.routeCommand(command, settle);
-    else task().then(settle, settle);
+    else task().then(settle, (error) => settle(toReplicationError(error)));
   }
 
   /** The commands that run on the node whose client sent them, whichever node leads. */
   #clientTaskOf(command: AdminCommand): AdminTask | undefined {
     const { action, args } = command;
     if (action === "failovers") return this.taskOf(command);
+    const salvage = this.#salvage.work(action, args);
+    if (salvage !== undefined) return salvage;
     if (action === FRONT_ENDS) return () => this.#collectFrontEnds(args);
     if (action === CLUSTER_DIAGNOSTICS_ACTION) return () => this.#collectDiagnostics();
     if (action === CALL_MEMBERS) {

@@ -14,6 +14,7 @@ import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { rejoin } from "../../../../pkg/data-dir/rejoin.js";
 import { directoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
 import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
+import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.js";
 import { DIRECTORIES } from "../layout.js";
 import type { Machine } from "../machine.js";
 
@@ -57,6 +58,7 @@ export async function runStep(
   { args: [command, ...args] }: Step,
 ): Promise<void> {
   if (command === "rejoin") {
+    await salvageSuperseded(machine.config, system);
     const kept = await rejoin(DIRECTORIES, system);
     const { replication, store } = await machine.image();
     const moved = [...store].map(([name, bytes]) => [`${kept}/${name}`, bytes] as const);

@@ -281,6 +281,9 @@ async function checkWrites(
     ...(fate === "empty" ? [] : without(missing, setAside)),
   ];
   if (destroyed !== undefined) world.violate("destroyed", destroyed);
+  const salvaged = union(...machines.map((machine) => machine.setAside(/\.salvage$/)));
+  const [unsalvaged] = fate === "empty" || world.layout.compacts ? [] : without(missing, salvaged);
+  if (unsalvaged !== undefined) world.violate("unreported", `no salvage file has ${unsalvaged}`);
   world.tags.add(missing.length > 0 ? "the failover lost writes" : "no write was lost");
   if (fate !== "empty" && setAside.size === 0)
     world.tags.add("the old site followed without a rejoin");

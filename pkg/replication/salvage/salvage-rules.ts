@@ -1,5 +1,5 @@
-import type { CommandToSql } from "../../ports/command-sql.js";
-import type { Entry, VersionGuards } from "../../ports/index.js";
+import type { CommandToSql } from "../ports/command-sql.js";
+import type { Entry, VersionGuards } from "../ports/index.js";
 
 /** What salvage knows about the commands of a kind of state. */
 export interface SalvageRules {

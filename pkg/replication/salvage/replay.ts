@@ -1,5 +1,5 @@
-import type { WriteResult } from "../../driver/tickets.js";
-import type { VersionGuard, VersionGuards } from "../../ports/index.js";
+import type { WriteResult } from "../driver/tickets.js";
+import type { VersionGuard, VersionGuards } from "../ports/index.js";
 import type { Relocation, ReplayJournal } from "./replay-journal.js";
 import type { SalvagedEntry } from "./salvage-files.js";
 

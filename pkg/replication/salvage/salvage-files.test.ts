@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
-import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import type { Entry } from "../../ports/index.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
+import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
+import type { Entry } from "../ports/index.js";
 import { SalvageFiles } from "./salvage-files.js";
 
 const DIRECTORY = "/data/salvage";

@@ -1,13 +1,13 @@
 import { isUtf8 } from "node:buffer";
-import type { JsonObject, JsonValue, NodeId } from "../../../base/index.js";
-import { messageOf } from "../../../base/message-of.js";
-import { envelopeFields } from "../../command-envelope.js";
-import type { AdminCommand } from "../../driver/mode.js";
-import type { WriteResult } from "../../driver/tickets.js";
-import { isTransientCode, ReplicationError } from "../../errors.js";
-import type { ForwardedWrite } from "../../forwarding/index.js";
-import { problem } from "../../health/catalogue.js";
-import type { HealthProblem } from "../../health/problem.js";
+import type { JsonObject, JsonValue, NodeId } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
+import { envelopeFields } from "../command-envelope.js";
+import type { AdminCommand } from "../driver/mode.js";
+import type { WriteResult } from "../driver/tickets.js";
+import { isTransientCode, ReplicationError } from "../errors.js";
+import type { ForwardedWrite } from "../forwarding/index.js";
+import { problem } from "../health/catalogue.js";
+import type { HealthProblem } from "../health/problem.js";
 import { Replay } from "./replay.js";
 import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage-files.js";
 import type { SalvageRules } from "./salvage-rules.js";
@@ -75,7 +75,7 @@ export class SalvageCommands {
     return pending.map(({ id }) => {
       const text = `review them with nornicctl salvage show ${id}, then recover or discard them`;
       const cause = `a failover has left writes in the salvage file ${id}`;
-      return problem("writes_left_behind", cause, { remedy: { text } });
+      return problem("writes_left_behind", cause, { subject: id, remedy: { text } });
     });
   }
 
@@ -194,15 +194,16 @@ function recoveryOf({ toSql, replayHazard }: SalvageRules): "replay" | "forced_r
 
 /** Whether the file may hold a write that the primary lacks. */
 function isPending(file: SalvageSummary, { toSql }: SalvageRules): boolean {
-  const { commands, replayedAt, refused, state } = file;
+  const { commands, replayedAt, refused, state, compacted } = file;
   // Releases up to 0.6.0 marked SQL as replayed although they refused its transactions.
   const isRecovered = replayedAt !== null && refused === 0 && toSql === undefined;
-  return state !== null || (commands > 0 && !isRecovered);
+  return state !== null || compacted > 0 || (commands > 0 && !isRecovered);
 }
 
 function toJson(file: SalvageSummary, rules: SalvageRules): JsonObject {
   const { id, node, first, last, primary, epoch, at, commands, sizeBytes, state } = file;
-  const numbers = { first, last, commands, size_bytes: sizeBytes };
+  const gap = file.compacted > 0 && { compacted: file.compacted };
+  const numbers = { first, last, commands, size_bytes: sizeBytes, ...gap };
   const progress = {
     replayed_at: file.replayedAt,
     refused_count: file.refused,

@@ -9,15 +9,17 @@ import {
   type Term,
   toLogIndex,
   toTerm,
-} from "../../../base/index.js";
-import { readFile, replaceFile } from "../../../runtime/files.js";
-import type { Clock, File, FileSystem, Timers } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { Entry, EntryKind } from "../../ports/index.js";
-import { removeIncrementally } from "../../snapshot/index.js";
+} from "../../base/index.js";
+import { readFile, replaceFile } from "../../runtime/files.js";
+import type { Clock, File, FileSystem, Timers } from "../../runtime/index.js";
+import { ReplicationError } from "../errors.js";
+import type { Entry, EntryKind } from "../ports/index.js";
+import { removeIncrementally } from "../snapshot/index.js";
 import { LineReader } from "./line-reader.js";
 import { ReplayJournal } from "./replay-journal.js";
 
+/** In the replication directory. */
+export const SALVAGE_DIRECTORY = "salvage";
 const SUFFIX = ".salvage";
 const FORMAT = 1;
 /**
@@ -54,6 +56,8 @@ export interface SalvageSummary {
    * point where it diverged, because the file may then lack some of the divergent writes.
    */
   readonly state: string | null;
+  /** The number of divergent entries before `first`, whose result only the set-aside data has. */
+  readonly compacted: number;
 }
 
 export interface SalvagedEntry {
@@ -71,6 +75,7 @@ export interface SalvageOrigin {
   readonly epoch: Term;
   readonly first: Position;
   readonly last: LogIndex;
+  readonly compacted?: number;
 }
 
 /**
@@ -123,9 +128,12 @@ export class SalvageFiles {
       const end = { ...written.end, ...(state === null ? {} : { state }) };
       file.write(Buffer.from(`${JSON.stringify(end)}\n`), written.bytes);
       await file.sync();
-    } finally {
+    } catch (error) {
       file.close();
+      this.#fileSystem.remove(temporary);
+      throw error;
     }
+    file.close();
     // A restart or another failover before the truncation salvages the same tail again.
     const earlier = this.list().find(
       (one) =>
@@ -307,6 +315,7 @@ export class SalvageFiles {
         sizeBytes: file.sizeBytes(),
         ...this.#lastReplay(id),
         state: this.#stateAt(tail.state),
+        compacted: Number(head.compacted ?? 0),
       };
     } finally {
       file.close();
@@ -352,9 +361,9 @@ function writeAll(
     file.write(bytes, position);
     position += bytes.length;
   };
-  const { node, primary, epoch, first, last } = origin;
+  const { node, primary, epoch, first, last, compacted } = origin;
   const head = { format: FORMAT, node, primary, epoch, first: first.index, last, at };
-  put(`${JSON.stringify(head)}\n`);
+  put(`${JSON.stringify({ ...head, compacted: compacted || undefined })}\n`);
   let commands = 0;
   for (let next = first.index; next <= last; ) {
     const entries = read(next).filter(({ index }) => index <= last);

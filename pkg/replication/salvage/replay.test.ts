@@ -1,17 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
-import { createUser } from "../../../../test/support/user-operations.js";
-import { toLogIndex, toTerm } from "../../../base/index.js";
-import { VERSION_GUARDS } from "../../../storage/apply/version-guards.js";
+import { Entries } from "../../../test/contract/entries.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
+import { createUser } from "../../../test/support/user-operations.js";
+import { toLogIndex, toTerm } from "../../base/index.js";
+import { VERSION_GUARDS } from "../../storage/apply/version-guards.js";
 import {
   createMemoryStorage,
   encodeUserCommand,
   type Operation,
   type UserOperation,
-} from "../../../storage/index.js";
-import type { WriteResult } from "../../driver/tickets.js";
-import type { Entry } from "../../ports/index.js";
+} from "../../storage/index.js";
+import type { WriteResult } from "../driver/tickets.js";
+import type { Entry } from "../ports/index.js";
 import { Replay } from "./replay.js";
 import { ReplayJournal } from "./replay-journal.js";
 

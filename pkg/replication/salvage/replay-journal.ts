@@ -1,4 +1,4 @@
-import type { File, FileSystem } from "../../../runtime/index.js";
+import type { File, FileSystem } from "../../runtime/index.js";
 import { LineReader } from "./line-reader.js";
 
 /** Maps a write that was lost in a failover to the log index at which it was replayed. */

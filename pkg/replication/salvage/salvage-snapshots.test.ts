@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
-import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import { createMemoryStorage } from "../../../storage/index.js";
-import type { Entry } from "../../ports/index.js";
-import { decodeSnapshot } from "../../snapshot/index.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
+import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
+import { createMemoryStorage } from "../../storage/index.js";
+import type { Entry } from "../ports/index.js";
+import { decodeSnapshot } from "../snapshot/index.js";
 import { SalvageFiles } from "./salvage-files.js";
 import { SalvageSnapshots } from "./salvage-snapshots.js";
 
