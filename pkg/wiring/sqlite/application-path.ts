@@ -10,7 +10,12 @@ const recordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "a
 
 /** Lets a command that knows only the data directory find the path. */
 export function recordApplicationFile(dataDir: string, file: string): void {
-  writeFileSync(recordOf(dataDir), file, { mode: 0o600 });
+  try {
+    if (applicationFileOf({ dataDir }) !== file)
+      writeFileSync(recordOf(dataDir), file, { mode: 0o600 });
+  } catch {
+    // A node must start on a full disk. Such a command then needs `sqlite_file`.
+  }
 }
 
 /** @returns undefined if no application's file belongs to this node */

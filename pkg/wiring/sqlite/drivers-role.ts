@@ -5,6 +5,7 @@ import { connectLocal } from "../../runtime/node/local-socket.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { codeOf } from "../../runtime/node/system-error.js";
 import { systemTimers } from "../../runtime/node/time.js";
+import { withHint } from "../../sqlite/drivers/errors.js";
 import { DRIVER_LIMITS } from "../../sqlite/drivers/limits.js";
 import { fileForms, type Hello, LINK_VERSION } from "../../sqlite/drivers/link/frames.js";
 import {
@@ -24,11 +25,18 @@ const NO_LISTENER = ["ENOENT", "ENOTDIR", "ECONNREFUSED", "ECONNRESET", "EAGAIN"
 /** Beside a thread of the application: sends the calls of its drivers to the machine's node. */
 export function serveDrivers(role: DriversRole, post: Post): RunningRole {
   const finder = new NodeFinder(role, post);
+  let opens = 0;
   const link = new DriverLink({
     timers: systemTimers,
     clientId: Buffer.from(systemRandom.bytes(9)).toString("base64url"),
     connect: (events) => finder.connect(events),
     absence: () => finder.absence(),
+    onRefusal(error) {
+      // Otherwise the open reports it.
+      if (opens > 0) return;
+      const text = `[sqlite] This process has no node: ${withHint(error as Error)}`;
+      post({ kind: "log", line: ["error", "sqlite_setup_failed", text] });
+    },
     notify(kind) {
       if (kind === "disconnected") finder.onDisconnected();
       post(kind === "disconnected" ? { kind: "recall", isDisconnected: true } : { kind });
@@ -37,9 +45,13 @@ export function serveDrivers(role: DriversRole, post: Post): RunningRole {
   return {
     onMessage(message) {
       if (message.kind !== "call") return;
-      void link
-        .call(message.method as DriverCall[0], message.args)
-        .then((response) => post({ kind: "response", id: message.id, ...response }));
+      const isOpen = Number(message.method === "open");
+      opens += isOpen;
+      void link.call(message.method as DriverCall[0], message.args).then((response) => {
+        post({ kind: "response", id: message.id, ...response });
+        // A failed start rejects the open and ends the connection in one turn, in either order.
+        if (isOpen) systemTimers.soon(() => (opens -= 1));
+      });
     },
   };
 }

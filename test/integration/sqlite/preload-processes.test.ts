@@ -135,6 +135,12 @@ it(
   },
 );
 
+it("reports why the node of an idle service has not started", async () => {
+  const port = await freePorts(1);
+  const app = project({ "app.cjs": `require("net").createServer().listen(${port}, "127.0.0.1");` });
+  await app.start({ NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` }).prints("This process has no node");
+});
+
 it.each([
   ["listens", `require("net").createServer().listen(0, "127.0.0.1", () => process.exit())`],
   [

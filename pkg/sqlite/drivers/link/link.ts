@@ -43,6 +43,8 @@ export interface LinkDeps {
   connect(events: ConnectionEvents): Promise<NodeConnection | undefined>;
   /** Explains why there is no node. */
   absence(): ReplicationError;
+  /** Called once when this client turns out unable to use or start the node. */
+  onRefusal(error: unknown): void;
   notify(kind: "recall" | "probe" | "disconnected"): void;
 }
 
@@ -183,7 +185,7 @@ export class DriverLink {
     let isLost = false;
     const onLost = (refusal?: unknown): void => {
       isLost = true;
-      if (refusal !== undefined) this.#refusal = { error: refusal };
+      if (refusal !== undefined) this.#refuse(refusal);
       if (this.#phase.name !== "connected" || this.#phase.connection !== connection) return;
       this.#deps.notify("disconnected");
       this.#attempts = 0;
@@ -192,13 +194,18 @@ export class DriverLink {
     try {
       connection = await this.#deps.connect({ onLost, onNotification: this.#deps.notify });
     } catch (error) {
-      this.#refusal = { error };
+      this.#refuse(error);
     }
     if (this.#phase.name === "stopped") return connection?.close();
     if (connection === undefined || isLost) return this.#enter(this.#wait());
     this.#refusal = undefined;
     this.#enter({ name: "connected", connection });
     if (this.#isListening) void connection.call("listening", []);
+  }
+
+  #refuse(error: unknown): void {
+    if (this.#refusal === undefined && this.#phase.name !== "stopped") this.#deps.onRefusal(error);
+    this.#refusal = { error };
   }
 
   #wait(): Phase {
