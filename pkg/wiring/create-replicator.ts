@@ -81,19 +81,7 @@ export function createReplicatorOn(
   kind.checkConfig?.(toStart, storage);
   const checked = kind.runsUserCode ? new CheckedStateMachine(storage, system.clock) : undefined;
   const stateMachine = checked ?? storage;
-  const limits: ReplicationLimits = {
-    ...DEFAULT_LIMITS,
-    ...(checked && APPLY_BATCH_LIMITS),
-    applyTimeoutMs: config.cluster.applyTimeoutMs ?? (checked ? APPLY_TIMEOUT_MS : 0),
-    stalenessMsMax: config.cluster.maxStalenessMs ?? 0,
-    trailingEntries: config.logKeeping.trailingEntries,
-    compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
-    bulkLogBytesMax: needsTrailingEntries(config, options.limits) ? 0 : (kind.bulkLogBytesMax ?? 0),
-    freeBytesMin: config.diskReserveBytes,
-    scrubIntervalMs: config.scrubIntervalMs,
-    commitTimeoutMs: config.logKeeping.commitTimeoutMs,
-    ...options.limits,
-  };
+  const limits = limitsOf(config, options);
   checkLimits(limits);
   warnOfIneffectiveSettings(config, kind, options.logger);
   const { clock, timers, random } = system;
@@ -139,6 +127,26 @@ export function createReplicatorOn(
   };
   const replicator = replicatorOfMode(config, deps, kind, storage);
   return replicator;
+}
+
+function limitsOf(
+  config: Config,
+  { kind, limits }: Pick<NodeOptions, "limits"> & { readonly kind: StateKind },
+): ReplicationLimits {
+  const { runsUserCode } = kind;
+  return {
+    ...DEFAULT_LIMITS,
+    ...(runsUserCode && APPLY_BATCH_LIMITS),
+    applyTimeoutMs: config.cluster.applyTimeoutMs ?? (runsUserCode ? APPLY_TIMEOUT_MS : 0),
+    stalenessMsMax: config.cluster.maxStalenessMs ?? 0,
+    trailingEntries: config.logKeeping.trailingEntries,
+    compactionThresholdEntries: config.logKeeping.snapshotThresholdEntries,
+    bulkLogBytesMax: needsTrailingEntries(config, limits) ? 0 : (kind.bulkLogBytesMax ?? 0),
+    freeBytesMin: config.diskReserveBytes,
+    scrubIntervalMs: config.scrubIntervalMs,
+    commitTimeoutMs: config.logKeeping.commitTimeoutMs,
+    ...limits,
+  };
 }
 
 function withoutRestore(config: Config): Config {

@@ -120,10 +120,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       renew: (proof: PeerCredentials) => links.renew(proof),
     };
     const { nodeId, clusterId } = setup.identity;
-    const toHost = <S, I extends Tagged, E extends Tagged>(
-      name: ModeName,
-      mode: Mode<S, I, E>,
-    ): Host => {
+    const toHost: ToHost = (name, mode) => {
       skipping?.aborting?.member.bind(mode.abortHost(), histories.history);
       return new NodeHost({ ...common, identity: { mode: name, nodeId, clusterId }, mode });
     };
@@ -145,6 +142,8 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     throw error;
   }
 }
+
+type ToHost = <S, I extends Tagged, E extends Tagged>(name: ModeName, mode: Mode<S, I, E>) => Host;
 
 /** A cluster with a primary region has the protections of mode `raft`. */
 function protectionsOf(

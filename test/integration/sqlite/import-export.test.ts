@@ -152,7 +152,7 @@ for (const stage of ["upload", "check", "install"] as const)
         for (let n = 0; isLoading; n += 1) {
           const receipt = await follower
             .call("execute", "INSERT INTO t VALUES (?)", [`w${n}`])
-            .catch(() => {});
+            .catch(({ code }) => void expect(["COMMIT_UNKNOWN", "NO_LEADER"]).toContain(code));
           if (receipt) acknowledged.push({ index: receipt.index, v: `w${n}` });
         }
       })();
