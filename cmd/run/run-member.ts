@@ -54,6 +54,7 @@ export async function runMember(
     start: (term) => (instance = new CommandInstance(hosted, command, term)),
   });
   supervisor = started;
+  hosted.importListeners.add(() => started.onImported());
   const code = await supervise(hosted, started).catch(async (error: unknown) => {
     // The cause of a failed start matters more than its consequences.
     await hosted.close().catch(() => {});

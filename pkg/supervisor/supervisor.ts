@@ -108,6 +108,14 @@ export class Supervisor {
     this.#input({ kind: "stop", signal });
   }
 
+  /** Restarts the instance, which does not count as a failure. */
+  onImported(): void {
+    if (this.#state.phase.name !== "running") return;
+    const text = "The application restarts, because an import has replaced its database";
+    this.#deps.logger.log("info", "application_restarted", text);
+    this.#input({ kind: "imported" });
+  }
+
   /** Ends a stop without waiting for its timeout. */
   kill(): void {
     this.#input({ kind: "kill" });

@@ -74,6 +74,8 @@ export type SupervisorInput =
   | { readonly kind: "granted"; readonly mandate: Mandate }
   | { readonly kind: "exited"; readonly exit: Exit }
   | { readonly kind: "stop"; readonly signal: StopSignal }
+  /** An import has replaced the database, so the instance's caches are stale. */
+  | { readonly kind: "imported" }
   | { readonly kind: "surveyed"; readonly survey: Survey }
   /** `gone`: no process of the instance is left. `settled`: none of its writes is in flight. */
   | { readonly kind: "revoked" | "gone" | "settled" | "kill" | "timeout" | "takeover ended" };

@@ -35,6 +35,9 @@ function handle(step: SupervisorStep, input: SupervisorInput): void {
       state.mandate = undefined;
       fenceAndTerminate(step);
       break;
+    case "imported":
+      fenceAndTerminate(step);
+      break;
     case "exited":
       onExit(step, input.exit);
       break;

@@ -34,6 +34,8 @@ export interface HostedNode {
   readonly started: Promise<unknown>;
   /** The database is set up, and the application's file exists if it has tables. */
   readonly ready: Promise<void>;
+  /** Called when an import has replaced the database. */
+  readonly importListeners: Set<() => void>;
   /** Disconnects the clients, and then closes the node. */
   close(): Promise<void>;
 }
@@ -95,7 +97,7 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   const ready = service.ready();
   ready.catch(() => {});
   const close = once(async () => void (await Promise.all([disconnect(), node.close()])));
-  return { node, clients, started, ready, close };
+  return { node, clients, started, ready, close, importListeners: machine.importListeners };
 }
 
 function readsOf({ config, node, sharesBarriers }: ServeDeps): {

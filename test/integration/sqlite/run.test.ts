@@ -3,7 +3,7 @@ import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER } from "../../harness/nornicd.js";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import {
   checkLedger,
@@ -56,6 +56,20 @@ it("RN-5 ends with a command that succeeds, and gives an installer the file that
   rmSync(machine.at("app.db"));
   expect(await machine.run(["node", "app.cjs"]).exited).toBe(0);
   expect(machine.current.lines).toEqual(["false template,start,start"]);
+});
+
+it("RN-6 restarts the instance after an import, whose content its cache lacks", async () => {
+  const port = await freePorts(1);
+  const cached = `${OPEN} db.exec("CREATE TABLE IF NOT EXISTS t AS SELECT 'old' v");
+    console.log("cached", db.prepare("SELECT v FROM t").pluck().get()); setInterval(() => {}, 1000);`;
+  const machine = new Machine({ NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` }, { "app.cjs": cached });
+  const run = machine.run(["node", "app.cjs"]);
+  await run.prints("cached old");
+  new Database(machine.at("new.db")).exec("CREATE TABLE t AS SELECT 'new' v").close();
+  const args = ["--endpoint", `127.0.0.1:${port}`, "sqlite", "import", "new.db", "--yes"];
+  expect(await machine.node([NORNICCTL, ...args]).exited).toBe(0);
+  await run.prints("cached new");
+  expect(run.err).not.toContain("application_failed");
 });
 
 it("serves only while the command listens on PORT, forwards signals, and reports a failure", async () => {
