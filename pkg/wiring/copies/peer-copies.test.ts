@@ -51,3 +51,20 @@ it("does not guess about an earlier release with another database, or without a 
     unknown: [{ name: "b" }],
   });
 });
+
+it.each([
+  ["that has run", 13, []],
+  ["that has not yet run", 11, ["b"]],
+])("NC-57 a peer's later writes are given up only by a recovery %s", (_, last, losers) => {
+  const term = 1_800_000_000_000;
+  const timelines = [
+    ...history.timelines,
+    { first: 11, term, id: "r", writer: "a", cause: "unknown", lost: ["b"] },
+    { first: 12, term: term + 1, id: "z", writer: "a", cause: "restore" },
+  ].filter(({ first }) => first <= last);
+  const node = committedCopy(own, "directory", { ...history, timelines, last });
+  const source = { name: "b/store", place: "peer", holder: "b" } as const;
+  const peer = committedCopy(source, "state", { ...history, last: 20 });
+  const { losses } = selectChain([node, peer], "a");
+  expect(losses.map(({ holder }) => holder)).toEqual(losers);
+});

@@ -4,10 +4,10 @@
  */
 
 import type { HistoryFile } from "../../replication/history/history-file.js";
-import { type History, historyUpTo, writesBeyond } from "../../replication/history/index.js";
+import { type History, writesBeyond } from "../../replication/history/index.js";
 import type { Copy } from "./copy.js";
 import type { PeerCopies } from "./peer-copies.js";
-import { reconcile } from "./reconcile.js";
+import { beforePendingRecovery, reconcile } from "./reconcile.js";
 
 export interface PendingRecovery {
   readonly lost: readonly string[];
@@ -34,15 +34,13 @@ export function pendingRecoveryOf(
   log: Copy,
   { followed, abandoned = [] }: Pick<HistoryFile, "followed" | "abandoned">,
 ): PendingRecovery | undefined {
-  const { timelines } = log.history;
-  const pending = timelines.slice(timelines.findLastIndex(({ lost }) => lost === undefined) + 1);
+  const history = beforePendingRecovery(log.history);
+  const pending = log.history.timelines.slice(history.timelines.length);
   // A follower's log may end in the recovery of its leader.
-  if (pending[0] === undefined || followed !== null) return undefined;
-  const last = pending[0].first - 1;
-  const history = historyUpTo(log.history, last);
+  if (pending.length === 0 || followed !== null) return undefined;
   return {
     lost: [...new Set(pending.flatMap(({ lost = [] }) => lost))],
-    kept: { ...log, history, lastWrite: Math.min(log.lastWrite, last) },
+    kept: { ...log, history, lastWrite: Math.min(log.lastWrite, history.last) },
     abandoned,
   };
 }

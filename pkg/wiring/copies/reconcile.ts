@@ -3,6 +3,7 @@
 import { beginsHistory, toLogIndex, toTerm } from "../../base/index.js";
 import {
   compareHistories,
+  HISTORY_RULES,
   type History,
   historyUpTo,
   timelineAt,
@@ -28,7 +29,22 @@ export function reconcile(found: readonly Copy[]): readonly Copy[] {
     (copy, other) =>
       copy.place === "set-aside" && other.place !== "set-aside" && other.lastWrite > 0,
   );
+  // The same holds for a member that an earlier recovery has superseded, and that awaits its rejoin.
+  copies = cutAtForks(
+    copies,
+    (copy, other) =>
+      copy.place === "peer" &&
+      other.place === "node" &&
+      HISTORY_RULES.supersededSide(copy.history, beforePendingRecovery(other.history)) === "own",
+  );
   return withExactLastWrites(copies);
+}
+
+/** Omits the recoveries at the end of a history, after which no leader has written. */
+export function beforePendingRecovery(history: History): History {
+  const { timelines } = history;
+  const pending = timelines[timelines.findLastIndex(({ lost }) => lost === undefined) + 1];
+  return pending === undefined ? history : historyUpTo(history, pending.first - 1);
 }
 
 /** The part of a copy up to `index`. Only entries can be used in part. */
