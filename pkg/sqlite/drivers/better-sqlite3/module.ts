@@ -28,7 +28,9 @@ export function betterSqlite3Module(
     const target = new.target ?? Database;
     const self: object = new.target ? this : Object.create(Database.prototype);
     const isReplicated =
-      typeof filename === "string" && !(IS_OWN in Object(options)) && open(self, filename, options, nodeOf, original);
+      typeof filename === "string" &&
+      !(IS_OWN in Object(options)) &&
+      open(self, filename, options, nodeOf, original);
     return isReplicated ? self : Reflect.construct(base, [filename, options], target);
   }
   Object.setPrototypeOf(Database.prototype, base.prototype);
