@@ -3,6 +3,7 @@ import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
+import { awaitFirstStart } from "../../pkg/supervisor/first-start.js";
 import { Supervisor } from "../../pkg/supervisor/supervisor.js";
 import { type HostedNode, hostApplicationNode } from "../../pkg/wiring/sqlite/application-node.js";
 import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
@@ -55,7 +56,7 @@ export async function runMember(
   });
   supervisor = started;
   hosted.importListeners.add(() => started.onImported());
-  const code = await supervise(hosted, started).catch(async (error: unknown) => {
+  const code = await supervise(hosted, started, instances).catch(async (error: unknown) => {
     // The cause of a failed start matters more than its consequences.
     await hosted.close().catch(() => {});
     throw error;
@@ -72,13 +73,25 @@ export async function runMember(
 }
 
 /** @throws Error if the database cannot be set up */
-function supervise({ node, ready }: HostedNode, supervisor: Supervisor): Promise<number> {
+function supervise(
+  { node, ready }: HostedNode,
+  supervisor: Supervisor,
+  instances: RunOptions["instances"],
+): Promise<number> {
   let isReady = false;
   return new Promise((resolve, reject) => {
     void supervisor.stopped.then(() => resolve(EXIT.ok));
     ready
-      .then(() => {
+      .then(async () => {
         isReady = true;
+        if (instances === "all") {
+          await awaitFirstStart({
+            clock: systemClock,
+            timers: systemTimers,
+            isLeader: () => node.replicator.isLeader(),
+            progress: () => node.writeProgress,
+          });
+        }
         supervisor.start();
       })
       .catch(reject);
