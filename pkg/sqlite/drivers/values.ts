@@ -2,18 +2,34 @@
 
 import type { ConnectionResult } from "../session/types.js";
 import type { Parameters } from "../sql/parameters.js";
-import type { Row, SqlParam, SqlValue } from "../values.js";
+import { isPlainObject, type Row, type SqlParam, type SqlValue, wellFormed } from "../values.js";
 
 /** Copies the bytes, which the application may change before they are used. */
 export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
   return new Uint8Array(buffer, byteOffset, byteLength).slice();
 }
 
+/** Replaces lone surrogates as a write does, so that a query finds what was stored. */
+export function wellFormedArgument(argument: unknown): unknown {
+  if (typeof argument === "string") return wellFormed(argument);
+  if (typeof argument !== "object") return argument;
+  const replace = (value: unknown): unknown =>
+    typeof value === "string" ? wellFormed(value) : value;
+  if (Array.isArray(argument)) return argument.map(replace);
+  if (
+    !isPlainObject(argument) ||
+    Object.values(argument).every((one) => Object.is(replace(one), one))
+  )
+    return argument;
+  return Object.fromEntries(Object.entries(argument).map(([name, one]) => [name, replace(one)]));
+}
+
 /** Returns the arguments with which a statement of the local reader binds these values. */
 export function nativeArguments(
   { names, indexes }: Parameters,
-  values: readonly SqlParam[],
+  given: readonly SqlParam[],
 ): unknown[] {
+  const values = wellFormedArgument(given) as readonly SqlParam[];
   if (indexes.size === 0) return [values];
   const named = names.flatMap((name, at) => (name === null ? [] : [[name.slice(1), values[at]]]));
   return [values.filter((_, at) => names[at] === null), Object.fromEntries(named)];

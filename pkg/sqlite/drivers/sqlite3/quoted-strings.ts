@@ -8,6 +8,7 @@ import type { Compiled, DriverConnection } from "../connection.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Plan, planOf } from "../plan.js";
 import type { Steps } from "../protocol.js";
+import { scratch } from "../scratch.js";
 
 const UNRESOLVED = /^no such column: "(.*)" - should this be a string literal in single-quotes\?$/s;
 
@@ -24,7 +25,7 @@ export function* prepare(connection: DriverConnection, source: string): Steps<Pr
   for (let sql = source; ; probe.left -= 1) {
     try {
       const plan = planOf(sql);
-      return { plan, strings, compiled: yield* connection.compile(plan, sql !== source) };
+      return { plan, strings, compiled: yield* compile(connection, plan, sql !== source) };
     } catch (error) {
       const text = unresolvedIn(error);
       const token = text === undefined ? undefined : yield* locate(probe, sql, text);
@@ -35,6 +36,31 @@ export function* prepare(connection: DriverConnection, source: string): Steps<Pr
       strings.push(text);
     }
   }
+}
+
+/** The local reader skips a table's CHECK constraints, so an empty database compiles them too. */
+function* compile(connection: DriverConnection, plan: Plan, isRepeated: boolean): Steps<Compiled> {
+  const compiled = yield* connection.compile(plan, isRepeated);
+  const table = /\bcheck\b/i.test(plan.sql) ? yield* tableOf(connection, plan.sql) : undefined;
+  try {
+    if (table !== undefined) scratch().prepare(table);
+  } catch (error) {
+    if ((error as Error).message.startsWith("no such column: ")) throw error;
+  }
+  return compiled;
+}
+
+/** Returns a `CREATE TABLE` with the constraints that a statement defines. */
+function* tableOf(connection: DriverConnection, sql: string): Steps<string | undefined> {
+  const tokens = tokenize(sql).filter(({ word }) => word !== ";");
+  if (tokens[0]?.word === "create") return sql;
+  const add = tokens[3]?.word === "." ? 5 : 3;
+  if (tokens[0]?.word !== "alter" || tokens[add]?.word !== "add") return undefined;
+  const name = sql.slice(tokens[add - 1]?.start, tokens[add - 1]?.end);
+  const first = tokens[tokens[add + 1]?.word === "column" ? add + 2 : add + 1];
+  const existing = yield* connection.compile(planOf(`SELECT * FROM ${name}`));
+  const columns = existing.columns().map((column) => quote(column.name, '"'));
+  return `CREATE TABLE ${name} (${columns}, ${sql.slice(first?.start, tokens.at(-1)?.end)})`;
 }
 
 /** Returns the name that a result column would have had in the original statement. */
@@ -53,7 +79,7 @@ function* locate(
   for (; candidates.length > 0 && probe.left > 0; probe.left -= 1) {
     const half = candidates.slice(0, Math.ceil(candidates.length / 2));
     try {
-      yield* probe.connection.compile(planOf(replace(sql, half, quote(text, "`"))), true);
+      yield* compile(probe.connection, planOf(replace(sql, half, quote(text, "`"))), true);
       return undefined;
     } catch (error) {
       if (unresolvedIn(error) === text) candidates = candidates.slice(half.length);
