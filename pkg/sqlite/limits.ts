@@ -65,6 +65,8 @@ export const SQLITE_LIMITS = {
   contendedIdleMs: 5_000,
   /** A transaction whose node is silent for this long yields the lock to a waiting write. */
   silentMs: 3_000,
+  /** The same for a node whose connection has closed, as it does when its process dies. */
+  disconnectedMs: 250,
   keepaliveMs: 500,
   /** The rolled-back transactions whose cause the gate remembers. */
   lossesKept: 100,

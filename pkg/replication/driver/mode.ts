@@ -48,7 +48,9 @@ export interface ModeHost<State, I> {
   /** Runs `body` with the core paused: the core handles no input until `body` has finished. */
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Passes another node's request to this node's write gate. */
-  coordinate(request: JsonValue): Promise<AdminResult>;
+  coordinate(request: JsonValue, from: NodeId): Promise<AdminResult>;
+  /** See `WriteGate.beforeHandover`. @returns false if the gate has nothing to wait for */
+  beforeHandover(handOver: () => Promise<void>): boolean;
   /** Passes another member's request to this node's client. */
   serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
@@ -231,6 +233,11 @@ export abstract class Mode<State, I, E> {
    */
   coordinate(_request: JsonValue, _timeoutMs: number): Promise<AdminResult> | undefined {
     return undefined;
+  }
+
+  /** Whether this node's connection to another member is open. */
+  isConnected(_node: NodeId): boolean {
+    return false;
   }
 
   /** Refuses the writes of these calls that wait for an attempt. */

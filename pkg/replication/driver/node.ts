@@ -295,7 +295,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       restored: (position) => this.#driver.applier.restored(position),
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
-      coordinate: (request) => this.#handleAtGate(request, true),
+      coordinate: (request, from) => this.#handleAtGate(request, from),
+      beforeHandover: (handOver) => {
+        this.#gate?.beforeHandover?.(handOver);
+        return this.#gate?.beforeHandover !== undefined;
+      },
       serveMember: async (request) =>
         (await this.#deps.listener.onMemberRequest?.(request)) ?? null,
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
@@ -323,6 +327,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       isReplicated: identity.mode !== "standalone",
       view: () => this.#driver.view(),
       appliedIndex: () => this.#driver.applier.applied.index,
+      isConnected: (node) => mode.isConnected(node),
       confirmLeadership: () =>
         new Promise((resolve, reject) =>
           mode.read("LEADER", undefined, (outcome) => {
@@ -475,15 +480,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   ): Promise<void> {
     const { mode, listener } = this.#deps;
     const response = mode.coordinate(request, Number(timeoutMs));
-    listener.onAdminResult(call, await (response ?? this.#handleAtGate(request, false)));
+    listener.onAdminResult(call, await (response ?? this.#handleAtGate(request)));
   }
 
-  async #handleAtGate(
-    request: JsonValue,
-    isRemote: boolean,
-  ): Promise<JsonValue | ReplicationError> {
+  async #handleAtGate(request: JsonValue, from?: NodeId): Promise<JsonValue | ReplicationError> {
     if (this.#gate === undefined) return new ReplicationError("CONFLICT", "this node has no locks");
-    return this.#gate.handle(request, isRemote).catch(toReplicationError);
+    return this.#gate.handle(request, from !== undefined, from).catch(toReplicationError);
   }
 
   async #compact(call: number): Promise<void> {

@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue, NodeId } from "../../base/index.js";
 import type { Clock, Logger, Timers } from "../../runtime/index.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { CoreView } from "./effects.js";
@@ -16,6 +16,8 @@ export interface GateHost {
   readonly isReplicated: boolean;
   view(): CoreView;
   appliedIndex(): number;
+  /** Whether this node's connection to another member is open. */
+  isConnected(node: NodeId): boolean;
   /** Resolves once this node has passed a `LEADER` read barrier. */
   confirmLeadership(): Promise<void>;
 }
@@ -29,9 +31,15 @@ export interface WriteGate {
   admit<W extends GatedWrite>(writes: readonly W[], append: (writes: readonly W[]) => void): void;
   /**
    * Responds to a request of any node's client.
+   * @param from - the member that sent it, if it is remote
    * @throws ReplicationError `NO_LEADER` if this node does not lead
    */
-  handle(request: JsonValue, isRemote: boolean): Promise<JsonValue>;
+  handle(request: JsonValue, isRemote: boolean, from?: NodeId): Promise<JsonValue>;
+  /**
+   * Stops granting locks, and calls `handOver` once their holder has finished, or after
+   * `HANDOVER_WAIT_MS`. Locks are granted again when its promise resolves.
+   */
+  beforeHandover?(handOver: () => Promise<void>): void;
   /** Called after the core has handled inputs. */
   stepped(): void;
   /** Called at the node's housekeeping interval. */
@@ -62,3 +70,6 @@ export interface WriterGateDeps {
 
 /** The admin command that carries a request to the leader's write gate. */
 export const COORDINATE_ACTION = "coordinate";
+
+/** How long a planned change of leader waits for an open transaction. */
+export const HANDOVER_WAIT_MS = 4_000;

@@ -1,4 +1,10 @@
-import { type Deferred, deferred, type JsonValue, toLogIndex } from "../../base/index.js";
+import {
+  type Deferred,
+  deferred,
+  type JsonValue,
+  type NodeId,
+  toLogIndex,
+} from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { WriteResult } from "../../replication/driver/tickets.js";
 import type {
@@ -42,6 +48,7 @@ export class ExecutionGate implements WriteGate {
   /** An effect can cause an input, which waits here until the effects of that step have run. */
   readonly #inputs: GateInput[] = [];
   readonly #responses = new Map<number, Deferred<JsonValue>>();
+  readonly #handovers = new Map<number, () => Promise<void>>();
   readonly #timers = new Map<TimerName, Cancel>();
   readonly #stopped = deferred();
   #lastTicket = 0;
@@ -72,13 +79,19 @@ export class ExecutionGate implements WriteGate {
     this.#input({ kind: "admit", writes });
   }
 
-  async handle(given: JsonValue, isRemote: boolean): Promise<JsonValue> {
+  async handle(given: JsonValue, isRemote: boolean, from?: NodeId): Promise<JsonValue> {
     const response = deferred<JsonValue>();
     const request = Object(given) as GateRequest;
     this.#lastTicket += 1;
     this.#responses.set(this.#lastTicket, response);
-    this.#input({ kind: "request", ticket: this.#lastTicket, request, isRemote });
+    this.#input({ kind: "request", ticket: this.#lastTicket, request, isRemote, from });
     return response.promise;
+  }
+
+  beforeHandover(handOver: () => Promise<void>): void {
+    this.#lastTicket += 1;
+    this.#handovers.set(this.#lastTicket, handOver);
+    this.#input({ kind: "handover", ticket: this.#lastTicket });
   }
 
   stepped(): void {
@@ -121,6 +134,7 @@ export class ExecutionGate implements WriteGate {
       lastIndex: view.lastIndex ?? this.#host.log.last.index,
       appliedIndex: this.#host.appliedIndex(),
       executesFirst: (this.#deps.level.current?.level ?? 0) >= EXECUTE_FIRST_LEVEL,
+      isConnected: this.#host.isConnected,
       state: this.#state,
       effects: [],
     };
@@ -142,6 +156,9 @@ export class ExecutionGate implements WriteGate {
         break;
       case "respond":
         this.#respond(effect);
+        break;
+      case "hand_over":
+        void this.#handOver(effect);
         break;
       case "discard":
         this.#writer.tell("discard", []);
@@ -187,6 +204,14 @@ export class ExecutionGate implements WriteGate {
         const payloads = unpackEntries(logged).map(({ payload }) => payload);
         this.#input({ kind: "executed", executed: { payloads, parts, isLocked, mayBeStale } });
       }, this.#onWriterError);
+  }
+
+  /** It begins in a microtask, because this step may run inside one of the protocol's core. */
+  async #handOver({ ticket }: EffectOf<"hand_over">): Promise<void> {
+    const handOver = this.#handovers.get(ticket);
+    this.#handovers.delete(ticket);
+    await Promise.resolve().then(handOver);
+    this.#input({ kind: "handover_ended", ticket });
   }
 
   #serve({ request }: EffectOf<"serve">): void {

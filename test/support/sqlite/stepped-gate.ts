@@ -67,6 +67,8 @@ export class SteppedGate {
   /** The timers that were set, in order. They are not among the returned effects. */
   readonly timers: TimerName[] = [];
   readonly log: Uint8Array[] = [];
+  /** The nodes to which the leader has an open connection. Remote requests come from `b`. */
+  readonly connected = new Set(["b"]);
   lastResponse: unknown;
   readonly #options: GateOptions;
   readonly #state = initialState();
@@ -122,7 +124,13 @@ export class SteppedGate {
   request(kind: GateRequest["kind"], id = "", fields: object = {}, isRemote = true): string[] {
     const ticket = this.#requestIds.push(id) - 1;
     const request = { kind, id, ...fields } as GateRequest;
-    return this.input({ kind: "request", ticket, request, isRemote });
+    return this.input({
+      kind: "request",
+      ticket,
+      request,
+      isRemote,
+      from: isRemote ? "b" : undefined,
+    });
   }
 
   begin(id: string, { waitMs = 100_000, isRemote = true } = {}): string[] {
@@ -152,7 +160,8 @@ export class SteppedGate {
   #newStep(): GateStep {
     const { nowMs, lastIndex, appliedIndex, executesFirst } = this;
     const node = { nowMs, lastIndex, appliedIndex, executesFirst, view: this.view as CoreView };
-    return { ...node, options: this.#options, state: this.#state, effects: [] };
+    const isConnected = (id: string) => this.connected.has(id);
+    return { ...node, isConnected, options: this.#options, state: this.#state, effects: [] };
   }
 
   #perform(effect: GateEffect): string | undefined {

@@ -1,5 +1,11 @@
 import { join } from "node:path";
-import type { JsonValue, LogIndex, NodeId, Position } from "../../../base/index.js";
+import {
+  InvariantViolation,
+  type JsonValue,
+  type LogIndex,
+  type NodeId,
+  type Position,
+} from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { type Cancel, delay, noMetrics } from "../../../runtime/index.js";
 import type { LogState } from "../../core/state.js";
@@ -57,7 +63,7 @@ import {
 } from "../mode.js";
 import { GRANT_MS } from "../read-lease.js";
 import type { CoreRequest, Refusal, Write } from "../tickets.js";
-import { COORDINATE_ACTION } from "../write-gate.js";
+import { COORDINATE_ACTION, HANDOVER_WAIT_MS } from "../write-gate.js";
 import { AdminRouter } from "./admin-router.js";
 import {
   callAdminCommand,
@@ -94,6 +100,13 @@ const LONG_COMMANDS: ReadonlySet<string> = new Set([
   "repair region",
   "rejoin region",
 ]);
+/** The admin commands that make this leader hand over. */
+const HANDOVERS: ReadonlySet<string> = new Set([
+  "transfer leadership",
+  "step down",
+  "switch over",
+  "promote region",
+]);
 
 export interface PeerModeDeps extends PeerDeps {
   readonly own: { readonly id: NodeId };
@@ -106,6 +119,7 @@ export type HandoverCause = "slow_disk" | "apply_delay";
 type PeerState = LogState & {
   readonly lead: {
     readonly readyIndex: LogIndex;
+    readonly transfer?: object | null;
     readonly peers: ReadonlyMap<NodeId, Candidate>;
   } | null;
 };
@@ -176,7 +190,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       nameOf: (id) => this.nameOf(id),
       call: (to, message, action) => this.call(to, message, this.commandTimeoutMs(action)),
       taskOf: (command) => this.taskOf(command),
-      submit: (command, settle) => this.submitCommand(command, settle),
+      submit: (command, settle) => this.#submit(command, settle),
     });
     this.#slowLeader = new SlowLeader({
       clock,
@@ -555,6 +569,22 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     );
   }
 
+  override isConnected(node: NodeId): boolean {
+    return this.connection(node)?.isConnected() === true;
+  }
+
+  /** A planned change of leader first lets the write gate's open transaction finish. */
+  #submit(command: AdminCommand, settle: SettleAdminCommand): void {
+    const handOver = async (): Promise<void> => {
+      const result = new Promise<AdminResult>((resolve) => this.submitCommand(command, resolve));
+      settle(await result.catch(toRefusal));
+      // The promotion of a region responds before its transfer has ended.
+      await this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
+    };
+    const isHandover = HANDOVERS.has(command.action) && this.host.view().isLeader;
+    if (!isHandover || !this.host.beforeHandover(handOver)) this.submitCommand(command, settle);
+  }
+
   /** Handles the peer requests that bypass the core. */
   protected async handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
     const { type } = message;
@@ -564,7 +594,9 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     if (type === MessageType.verify) return this.verification.handle(message);
     if (type === MessageType.order) return this.admin.handle(message);
     if (type === MessageType.coordinate)
-      return handleAdminCommand(message, ({ args }) => this.host.coordinate(args.request ?? null));
+      return handleAdminCommand(message, ({ args }) =>
+        this.host.coordinate(args.request ?? null, from),
+      );
     const { mode } = this.host.health();
     throw new ReplicationError("INVALID", `mode ${mode} does not support message type ${type}`);
   }
@@ -630,6 +662,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     const { retryMs, callTimeoutMs } = this.#deps.timing;
     if (LONG_COMMANDS.has(action)) return 2 * VERIFY_LIMITS.responseMsMax;
     if (action === FRONT_ENDS) return FRONT_ENDS_TIMEOUT_MS;
+    if (HANDOVERS.has(action)) return retryMs + HANDOVER_WAIT_MS;
     return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
   }
 
@@ -823,4 +856,9 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     await this.failovers.close();
     await this.#deps.promises.flushed();
   }
+}
+
+function toRefusal(error: unknown): ReplicationError {
+  if (error instanceof InvariantViolation) throw error;
+  return toReplicationError(error);
 }

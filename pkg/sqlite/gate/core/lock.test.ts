@@ -204,3 +204,51 @@ describe("a keepalive", () => {
     expect(gate.request("keepalive", "a")).toEqual(["a: false"]);
   });
 });
+
+describe("a holder whose node's connection has closed", () => {
+  const { disconnectedMs } = SQLITE_LIMITS;
+
+  it("WG-10 loses the lock to a waiting write, but keeps it while none waits", () => {
+    const gate = locked();
+    gate.connected.clear();
+    gate.after(50, "lock");
+    expect(gate.after(disconnectedMs, "lock")).toEqual([]);
+    gate.admit("a");
+    expect(gate.after(50, "lock")).toEqual(["discard", "execute a"]);
+    gate.statement("tx");
+    expect(String(gate.lastResponse)).toContain("the connection to its node was closed");
+  });
+
+  it.each([
+    ["the connection opens again", (gate) => gate.connected.add("b")],
+    ["its node is still heard", (gate) => gate.request("keepalive", "tx")],
+  ])("WG-10 keeps the lock if %s", (_title, recover) => {
+    const gate = locked();
+    gate.admit("a");
+    gate.connected.clear();
+    gate.after(50, "lock");
+    recover(gate);
+    for (const ms of [50, disconnectedMs]) expect(gate.after(ms, "lock")).toEqual([]);
+  });
+});
+
+describe("a planned change of leader", () => {
+  it("WG-9 begins once the holder's commit has been applied, and grants no lock until it fails", () => {
+    const gate = locked();
+    gate.begin("next");
+    expect(gate.input({ kind: "handover", ticket: 9 })).toEqual([]);
+    gate.admit(COMMIT);
+    expect(gate.executed()).toEqual(["append commit", "next: NO_LEADER"]);
+    expect(gate.apply(APPLIED)).toEqual(["commit: applied", "hand_over"]);
+    expect(gate.begin("next")).toEqual(["next: NO_LEADER"]);
+    gate.input({ kind: "handover_ended", ticket: 9 });
+    expect(gate.begin("next")).toEqual(["begin next"]);
+  });
+
+  it("WG-9 waits for at most 4 s", () => {
+    const gate = locked();
+    gate.input({ kind: "handover", ticket: 9 });
+    expect(gate.after(3_999, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["hand_over"]);
+  });
+});

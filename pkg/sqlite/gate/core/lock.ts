@@ -89,6 +89,10 @@ export function passesLock({ write, transaction }: Queued, holder: Holder): bool
 export function expire(step: GateStep): void {
   const { state, nowMs } = step;
   const { holder, totals } = state;
+  for (const one of [...(holder ? [holder] : []), ...state.waiters.values()]) {
+    const isClosed = one.connectedNode !== undefined && !step.isConnected(one.connectedNode);
+    one.closedMs = isClosed ? (one.closedMs ?? nowMs) : undefined;
+  }
   if (holder !== undefined && state.writer.name === "idle" && !hasQueuedCommit(step, holder)) {
     holder.isContended ||= state.waiters.size > 0 || state.queue.some(isCommand);
     const cause = expiryOf(step, holder);
@@ -119,8 +123,10 @@ function deadlineOf({ deadlineMs, arrivedMs, keepalive }: Queued, { grantedMs }:
  * @returns the cause, if the holder has expired
  */
 function expiryOf({ nowMs, options }: GateStep, holder: Holder): string | undefined {
-  const { idleMs, contendedIdleMs, silentMs } = SQLITE_LIMITS;
-  const { isContended, heardMs, activeMs, request } = holder;
+  const { idleMs, contendedIdleMs, silentMs, disconnectedMs } = SQLITE_LIMITS;
+  const { isContended, heardMs, closedMs = nowMs, activeMs, request } = holder;
+  if (isContended && nowMs - closedMs >= disconnectedMs)
+    return "the connection to its node was closed while another write waited";
   if (isContended && nowMs - heardMs >= silentMs)
     return `its node was silent for ${silentMs / 1_000} s while another write waited`;
   const defaultWaitMs = lockWaitMs(options.commitTimeoutMs);

@@ -5,19 +5,24 @@ import { SQLITE_LIMITS } from "../../limits.js";
 import { lockedError, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
 import { lockStatus, rollBack, serve } from "./lock.js";
 import { leads } from "./rules.js";
-import type { GateInput, GateStep, Queued } from "./state.js";
+import type { GateInput, GateStep, Queued, Waiter } from "./state.js";
 
 /** @returns undefined if a later step responds */
 export function onRequest(
   step: GateStep,
-  { request, ticket, isRemote }: GateInput & { readonly kind: "request" },
+  { request, ticket, isRemote, from }: GateInput & { readonly kind: "request" },
 ): JsonValue | Error | undefined {
   const { state, view, nowMs } = step;
   const { holder, waiters } = state;
+  const contact = {
+    heardMs: nowMs,
+    connectedNode: from !== undefined && step.isConnected(from) ? from : undefined,
+    closedMs: undefined,
+  };
   if ("sql" in request) {
     if (holder?.request.id !== request.id || state.writer.name !== "idle")
       return lostTransaction(state.losses.get(request.id));
-    holder.heardMs = nowMs;
+    Object.assign(holder, contact);
     holder.statements += 1;
     serve(step, ticket, request);
     return undefined;
@@ -31,7 +36,7 @@ export function onRequest(
         ticket,
         isRemote,
         deadlineMs: nowMs + request.waitMs,
-        heardMs: nowMs,
+        ...contact,
       });
       if (holder !== undefined) holder.isContended = true;
       return undefined;
@@ -41,15 +46,19 @@ export function onRequest(
     case "status":
       return leads(view) ? lockStatus(step) : notLeading();
     default:
-      return keepAlive(step, request.id);
+      return keepAlive(step, request.id, contact);
   }
 }
 
 /** @returns whether the transaction or the write can still succeed on this leader */
-function keepAlive({ state, view, nowMs }: GateStep, id: string): boolean {
+function keepAlive(
+  { state, view, nowMs }: GateStep,
+  id: string,
+  contact: Partial<Waiter>,
+): boolean {
   const { holder, waiters, writer, queue, flights } = state;
   const transaction = holder?.request.id === id ? holder : waiters.get(id);
-  if (transaction !== undefined) transaction.heardMs = nowMs;
+  if (transaction !== undefined) Object.assign(transaction, contact);
   const lists = [
     writer.name === "executing" ? writer.group : [],
     queue,

@@ -7,7 +7,7 @@
  * commit has been executed. All of this work ends with the leader's term.
  */
 
-import type { JsonValue } from "../../../base/index.js";
+import type { JsonValue, NodeId } from "../../../base/index.js";
 import type { CoreView } from "../../../replication/driver/effects.js";
 import type { WriteResult } from "../../../replication/driver/tickets.js";
 import type { GatedWrite } from "../../../replication/driver/write-gate.js";
@@ -47,6 +47,10 @@ export interface Waiter {
   readonly deadlineMs: number;
   /** When its node was last heard. A grant does not count: that node may have failed. */
   heardMs: number;
+  /** Its node, if that is remote and the leader's connection to it was open when it was last heard. */
+  connectedNode: NodeId | undefined;
+  /** Since when that connection has been closed. */
+  closedMs: number | undefined;
 }
 
 export interface Holder extends Waiter {
@@ -97,6 +101,11 @@ export interface GateState {
   readonly waiters: Map<string, Waiter>;
   /** Why the gate took the lock from its latest former holders, by their ids. */
   readonly losses: Map<string, string>;
+  /**
+   * The planned changes of leader, by their tickets. While there is one, no lock is granted. Each
+   * waits for the holder until the given time, which is undefined once it has begun.
+   */
+  readonly handovers: Map<number, number | undefined>;
   /** Transactions and groups alternate, so that neither starves. */
   turn: "lock" | "group";
   /** `backlogged`: the last group left writes in the queue. `gathering`: the next waits for more. */
@@ -128,7 +137,9 @@ export type GateInput =
       readonly ticket: number;
       readonly request: GateRequest;
       readonly isRemote: boolean;
+      readonly from?: NodeId | undefined;
     }
+  | { readonly kind: "handover" | "handover_ended"; readonly ticket: number }
   | { readonly kind: "executed"; readonly executed: ExecutedGroup }
   | { readonly kind: "served"; readonly response: JsonValue }
   | { readonly kind: "writer_failed"; readonly error: Error }
@@ -158,6 +169,7 @@ export type GateEffect =
     }
   | { readonly kind: "settle"; readonly write: GatedWrite; readonly result: WriteResult }
   | { readonly kind: "respond"; readonly ticket: number; readonly response: JsonValue | Error }
+  | { readonly kind: "hand_over"; readonly ticket: number }
   /** Replaces the timer with that name. */
   | { readonly kind: "timer"; readonly name: TimerName; readonly ms: number }
   | { readonly kind: "discard" | "stalled" | "stopped" };
@@ -179,6 +191,7 @@ export interface GateStep {
   readonly appliedIndex: number;
   /** False below format level 9, where writes are logged before they run. */
   readonly executesFirst: boolean;
+  readonly isConnected: (node: NodeId) => boolean;
   readonly state: GateState;
   readonly effects: GateEffect[];
 }
@@ -198,6 +211,7 @@ export function initialState(): GateState {
     holder: undefined,
     waiters: new Map(),
     losses: new Map(),
+    handovers: new Map(),
     turn: "group",
     pace: "normal",
     ungroupedUntilMs: 0,

@@ -15,6 +15,7 @@ import {
   takeGroup,
   toQueued,
 } from "./groups.js";
+import { advanceHandovers, planHandover } from "./handover.js";
 import { discard, expire, grant, passesLock, refuseWaiter } from "./lock.js";
 import { onRequest } from "./requests.js";
 import { leads } from "./rules.js";
@@ -34,6 +35,7 @@ export function stepGate(step: GateStep, input: GateInput): void {
   if (state.pausedCommit !== undefined) resumeCommit(step, state.pausedCommit);
   if (input.kind === "result" && input.flight.unanswered > 0) return;
   retireFlights(step);
+  if (state.handovers.size > 0) advanceHandovers(step);
   if (state.writer.name === "idle" && isLogApplied(step)) startNext(step);
   if (state.lifecycle.name === "draining" && isIdle(state)) stop(step);
   if (state.hasLockTimer || (state.holder === undefined && state.waiters.size === 0)) return;
@@ -70,6 +72,12 @@ function handle(step: GateStep, input: GateInput): void {
       break;
     case "drain":
       drain(step, input.timeoutMs);
+      break;
+    case "handover":
+      planHandover(step, input.ticket);
+      break;
+    case "handover_ended":
+      step.state.handovers.delete(input.ticket);
       break;
     case "tick":
       onTick(step);
