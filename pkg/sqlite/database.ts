@@ -105,6 +105,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.#connectionDeps = {
       ...deps,
       sender: this.#sender,
+      feed: machine.feed,
       applyingMs: () => machine.applyingMs,
       withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
       beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),

@@ -7,6 +7,7 @@ export function readRows(
   statement: Statement,
   params: SqlParams,
   checkSize: (bytes: number, columns: number) => void,
+  rowsMax?: number,
 ): SqlValue[][] {
   const rows: SqlValue[][] = [];
   let bytes = 0;
@@ -15,7 +16,7 @@ export function readRows(
       bytes += 8 + (typeof value === "string" || Buffer.isBuffer(value) ? value.length : 0);
     }
     checkSize(bytes, row.length);
-    rows.push(row);
+    if (rows.push(row) === rowsMax) break;
   }
   return rows;
 }

@@ -1,12 +1,15 @@
+import { systemClock } from "../../runtime/node/time.js";
 import { type ColumnDefinition, type Statement, withWritableSchema } from "../connection.js";
 import { SqliteError } from "../errors.js";
 import { unwrap } from "../remote/protocol.js";
 import type { ConnectionResult } from "../session/types.js";
 import { bindValues } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
+import { hasWritingCall } from "../sql/writing-call.js";
 import { ownTimeZone } from "../time-zone.js";
 import type { SqlParam } from "../values.js";
 import { vacuumInto } from "./copies.js";
+import { DRIVER_LIMITS } from "./limits.js";
 import { LocalReader } from "./local-reader.js";
 import type { DriverNode, NodeOf } from "./node.js";
 import { OwnFunctions, onlyInLocalReads } from "./own-functions.js";
@@ -29,6 +32,8 @@ export interface Execution<T> {
   /** By the index of their parameter. */
   readonly values: readonly SqlParam[];
   readonly ticket?: number;
+  /** A read may stop after this many rows. */
+  readonly rowsMax?: number | undefined;
   /** Runs the statement on the local reader. Without it, the node runs it. */
   readonly local: (() => T) | undefined;
   convert(result: ConnectionResult): T;
@@ -61,6 +66,7 @@ export class DriverConnection {
   #changed: "nothing" | "rows" | "schema" = "nothing";
   /** The schema was read under the write lock, so that no other connection can change it. */
   #hasLockedSchema = false;
+  #confirmedUntilMs = 0;
 
   private constructor(node: DriverNode, nodeOf: NodeOf, handle: number, isReadOnly: boolean) {
     this.#isReadOnly = isReadOnly;
@@ -119,7 +125,7 @@ export class DriverConnection {
     }
   }
 
-  *execute<T>({ plan, values, ticket, local, convert }: Execution<T>): Steps<T> {
+  *execute<T>({ plan, values, ticket, rowsMax, local, convert }: Execution<T>): Steps<T> {
     if (plan.destination !== undefined) {
       yield* vacuumInto(this, plan.destination, nativeArguments(plan.parameters, values));
       return convert(NO_RESULT);
@@ -138,15 +144,19 @@ export class DriverConnection {
       yield* this.node.file.enter(ticket);
       return this.thenLeave(read);
     }
+    // BEGIN IMMEDIATE reads on the leader, where a long query does not count as idle time.
+    const mayReadLocally = read !== undefined && !hasWritingCall(plan.sql);
+    const prefersLocal = mayReadLocally && (this.state.isYieldable || this.reader.isPinned);
+    if (prefersLocal && (yield* this.#enterUnderLock())) return this.thenLeave(read);
     let own = yield* this.#redefinedIn(plan);
     try {
-      if (own === undefined) return convert(yield* this.#send(plan, values));
+      if (own === undefined) return convert(yield* this.#send(plan, values, rowsMax));
     } catch (error) {
       own = this.functions.missingIn(error);
       if (own === undefined) throw error;
     }
-    if (read === undefined || this.hasUncommittedWrites) throw onlyInLocalReads(own);
-    return yield* this.#readUnderLock(read, own);
+    if (mayReadLocally && (yield* this.#enterUnderLock())) return this.thenLeave(read);
+    throw onlyInLocalReads(own);
   }
 
   /** Runs `use`, and releases the file that the caller holds. */
@@ -165,12 +175,13 @@ export class DriverConnection {
     yield* call("close", this.#handle);
   }
 
-  *#send(plan: Plan, values: readonly SqlParam[]): Steps<ConnectionResult> {
+  *#send(plan: Plan, values: readonly SqlParam[], rowsMax?: number): Steps<ConnectionResult> {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
     if (plan.kind === "ddl" || plan.kind === "control") this.#compiled.clear();
-    const response = yield* call("execute", this.#handle, sql, params, ownTimeZone());
+    this.reader.unpin();
+    const response = yield* call("execute", this.#handle, sql, params, ownTimeZone(), rowsMax);
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
     const result = this.#accept(response);
@@ -180,6 +191,7 @@ export class DriverConnection {
 
   #accept(response: SessionResponse): ConnectionResult {
     this.reader.state = response.state;
+    if (response.state.transaction === "failed") this.reader.unpin();
     if (response.state.transaction !== "locked") {
       // Even a failed write, or a read on the leader, may have seen data that this node lacks.
       this.node.file.onWrite(this.#changed === "schema");
@@ -190,17 +202,26 @@ export class DriverConnection {
     return response.value ?? unwrap(response);
   }
 
-  /** While a transaction holds the lock and has not written, the committed data is what it sees. */
-  *#readUnderLock<T>(read: () => T, own: string): Steps<T> {
-    const check = (): void => {
-      if (this.state.transaction !== "locked") throw onlyInLocalReads(own);
-    };
-    check();
-    yield* this.node.file.enterAfterBarrier("LEADER");
-    const result = this.thenLeave(read);
-    this.#accept(yield* call("execute", this.#handle, "SELECT 1", []));
-    check();
-    return result;
+  /**
+   * While a transaction holds the lock and has not written, it sees this node's file as of the grant.
+   * The local reader keeps that snapshot, even if the lock is yielded or lost.
+   * @returns true if the file is held, and the reader has that snapshot
+   */
+  *#enterUnderLock(): Steps<boolean> {
+    const { reader, node } = this;
+    if (!reader.isPinned && this.state.lockIndex === undefined) return false;
+    if (!reader.isPinned || systemClock.monotonicMs() >= this.#confirmedUntilMs) {
+      this.#accept(yield* call("confirm", this.#handle));
+      this.#confirmedUntilMs = systemClock.monotonicMs() + DRIVER_LIMITS.activityMs;
+    }
+    if (!node.file.hold()) yield* node.file.enterAfterBarrier();
+    const { lockIndex } = this.state;
+    try {
+      if (!reader.isPinned && lockIndex !== undefined) reader.pin(lockIndex);
+      return reader.isPinned;
+    } finally {
+      if (!reader.isPinned) node.file.leave();
+    }
   }
 
   *#redefinedIn(plan: Plan): Steps<string | undefined> {

@@ -8,6 +8,8 @@ export const DRIVER_LIMITS = {
   busyMsMin: 100,
   /** How long a transaction that has not written keeps an asynchronous handle of its thread waiting. */
   yieldAfterMs: 100,
+  /** How often a transaction that reads locally reports that it is not idle. Below `yieldAfterMs`. */
+  activityMs: 50,
   /** How often a handle that waits for the setup logs the reason. */
   setupWarningMs: 10_000,
   /** How long a call waits for a node that is starting, or for the next one after a stop. */

@@ -1,5 +1,6 @@
 import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
+import { readMetadata } from "../metadata.js";
 import type { SessionState } from "./protocol.js";
 import { fileReplaced, type ReplicaFile } from "./replica-file.js";
 
@@ -33,6 +34,25 @@ export class LocalReader {
     // The connection may have one file with the WAL file of another.
     this.close();
     throw fileReplaced();
+  }
+
+  /** False again once the node has recalled its file. */
+  get isPinned(): boolean {
+    return this.#open?.connection.inTransaction === true;
+  }
+
+  /** Begins a read transaction, and keeps it if the file's last command is this one. */
+  pin(commandIndex: number): void {
+    let isWanted = false;
+    try {
+      isWanted = readMetadata(this.connection.exec("BEGIN")).commandIndex === commandIndex;
+    } finally {
+      if (!isWanted) this.unpin();
+    }
+  }
+
+  unpin(): void {
+    if (this.isPinned) this.connection.exec("ROLLBACK");
   }
 
   prepare(sql: string): Statement {

@@ -1,4 +1,5 @@
 import { parseControl } from "../session/control.js";
+import { readsDataVersion } from "../session/data-version.js";
 import { ConnectionPragmas } from "../session/pragmas.js";
 import {
   checkLasting,
@@ -57,7 +58,8 @@ function analyze(sql: string): Plan {
     const schemaAccess = info.writesSchema ? "write" : undefined;
     return { ...remote, schemaAccess, kind: info.kind === "dml" ? "dml" : "ddl", needsSchema };
   }
-  const localSql = ANY_PRAGMAS.showIn(info) === info ? hideInternal(info).sql : undefined;
+  const needsSession = ANY_PRAGMAS.showIn(info) !== info || readsDataVersion(info);
+  const localSql = needsSession ? undefined : hideInternal(info).sql;
   const isReusable = verb !== "pragma" && verb !== "explain";
   return { sql, parameters, localSql, isReusable, kind: "read", needsSchema };
 }

@@ -18,6 +18,10 @@ export interface HandleOptions {
 
 export interface SessionState {
   readonly transaction: "none" | "deferred" | "locked" | "failed";
+  /** Set while the transaction holds the lock and has not written: it sees the file as of this command. */
+  readonly lockIndex?: number | undefined;
+  /** A plain BEGIN has taken the lock, which SQLite would not have. */
+  readonly isYieldable?: boolean;
   readonly changes: number;
   readonly lastInsertRowid: bigint;
 }
@@ -64,12 +68,15 @@ export interface DriverCalls {
     sql: string,
     params: SqlParams,
     zone?: TimeZone,
+    rowsMax?: number,
   ): Promise<SessionResponse>;
   /** `execute` for a client that can outlive the node. */
   executeAs(
     request: StatementRequest,
     ...args: Parameters<DriverCalls["execute"]>
   ): Promise<SessionResponse>;
+  /** Precedes the handle's own reads at `lockIndex`; see `ReplicatedConnection.confirmLock`. */
+  confirm(handle: number): Promise<SessionResponse>;
   describe(handle: number, sql: string): Promise<SessionResponse>;
   close(handle: number): Promise<void>;
   barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass>;

@@ -25,6 +25,8 @@ export type StatementRequest = {
   readonly sql: string;
   /** Encoded `SqlParams`. */
   readonly params: string;
+  /** A read may stop after this many rows. Releases up to 0.7.0 return all. */
+  readonly rowsMax?: number;
 };
 
 export type GateRequest =

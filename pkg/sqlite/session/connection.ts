@@ -16,11 +16,13 @@ import {
 } from "../sql/classify.js";
 import { isFlag, isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
+import { hasWritingCall } from "../sql/writing-call.js";
 import type { TimeZone } from "../time-zone.js";
 import { checkParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
+import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
 import type { ConnectionDeps } from "./deps.js";
 import { LeaderTransaction } from "./leader-transaction.js";
 import { sendLongWrite, whileApplying } from "./long-call.js";
@@ -46,6 +48,10 @@ interface OpenTransaction {
   readonly savepoints: string[];
   snapshot?: ReadSnapshot | undefined;
   leader?: LeaderTransaction | undefined;
+  /** The last command before the lock was granted. Undefined once the transaction may have written. */
+  lockIndex?: number | undefined;
+  /** It has passed a barrier under the lock, and has not read on the leader since. */
+  isConfirmed?: boolean;
   /**
    * Why it was lost. Until it is ended, statements fail, so that none commits by itself. Savepoints
    * still work, so that each level of a nested transaction can unwind.
@@ -67,6 +73,8 @@ export class ReplicatedConnection implements ListenerConnection {
   #open: OpenTransaction | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
   #isClosed = false;
+  /** Undefined until the connection reads it. */
+  #dataVersion: DataVersion | undefined;
   /** SQLite would have kept that transaction open, so its client may still send ROLLBACK. */
   #hasFailedCommit = false;
   /** The savepoint whose release was that commit. */
@@ -87,14 +95,27 @@ export class ReplicatedConnection implements ListenerConnection {
     return this.#open?.leader !== undefined && !this.hasFailed;
   }
 
+  /** Defined while it holds the lock and has not written: it sees the file as of this command. */
+  get lockIndex(): number | undefined {
+    return this.holdsLock ? this.#open?.lockIndex : undefined;
+  }
+
   /** True in a transaction that was lost. */
   get hasFailed(): boolean {
     return this.#open?.failure !== undefined;
   }
 
-  async execute(sql: string, given?: SqlParams, requestId?: string): Promise<ConnectionResult> {
+  /** @param rowsMax - a read may stop after this many rows */
+  async execute(
+    sql: string,
+    given?: SqlParams,
+    requestId?: string,
+    rowsMax?: number,
+  ): Promise<ConnectionResult> {
     const params = checkParams(given);
-    return this.#inOrder(async () => toResult(await this.#execute(sql, params, requestId)));
+    return this.#inOrder(async () =>
+      toResult(await this.#execute(sql, params, requestId, rowsMax)),
+    );
   }
 
   async batch(given: readonly BatchStatement[], requestId?: string): Promise<BatchResult> {
@@ -138,6 +159,20 @@ export class ReplicatedConnection implements ListenerConnection {
     return this.#inOrder(async () => {
       if (this.#open?.leader === undefined) throw lostTransaction();
       return toResult(await this.#open.leader.execute("describe", sql));
+    });
+  }
+
+  /**
+   * For a caller that reads this node's file at `lockIndex` itself. The first call passes a barrier.
+   * Later ones tell the leader that the transaction is not idle.
+   */
+  confirmLock(): Promise<void> {
+    return this.#inOrder(async () => {
+      const open = this.#open;
+      if (open?.leader === undefined || this.hasFailed) return;
+      if (open.isConfirmed) await open.leader.execute("statement", "SELECT 1");
+      else await this.#withReaders(async () => {}, "LEADER");
+      open.isConfirmed = true;
     });
   }
 
@@ -226,14 +261,19 @@ export class ReplicatedConnection implements ListenerConnection {
     return true;
   }
 
-  async #execute(sql: string, params: SqlParams, requestId?: string): Promise<PackedResult> {
+  async #execute(
+    sql: string,
+    params: SqlParams,
+    requestId?: string,
+    rowsMax?: number,
+  ): Promise<PackedResult> {
     const control = parseControl(sql);
     const mayUnwind =
       control !== undefined && control.kind !== "begin" && control.kind !== "pragma";
     if (this.#open?.failure !== undefined && !mayUnwind) throw this.#open.failure;
     const [changes, , names = [], rows = [], types = []] = await (control
       ? this.#control(control, requestId)
-      : this.#run(classify(sql), params, requestId));
+      : this.#run(classify(sql), params, requestId, rowsMax));
     return [changes, this.#session.lastInsertRowid, names, rows, types];
   }
 
@@ -247,12 +287,22 @@ export class ReplicatedConnection implements ListenerConnection {
     this.#open = { mode: "savepoint", savepoints: [name] };
   }
 
-  async #run(info: StatementInfo, params: SqlParams, requestId?: string): Promise<PackedResult> {
-    if (info.isReadOnly) return this.#read(this.#pragmas.showIn(hideInternal(info)), params);
+  async #run(
+    info: StatementInfo,
+    params: SqlParams,
+    requestId?: string,
+    rowsMax?: number,
+  ): Promise<PackedResult> {
+    if (info.isReadOnly) {
+      let query = this.#pragmas.showIn(hideInternal(info));
+      if (readsDataVersion(query)) query = withDataVersion(query, await this.#readDataVersion());
+      return this.#read(rowsMax === undefined ? query : { ...query, rowsMax }, params);
+    }
     const { sql } = classifyWrite(info.sql);
     const open = this.#open;
     this.#checkWritable();
     if (open !== undefined && open.leader === undefined) await this.#lock(open);
+    if (open !== undefined) open.lockIndex = undefined;
     const packed = await (open?.leader?.execute("statement", sql, params) ??
       this.#autocommit(info, params, requestId));
     const changes = countsChanges(info) ? packed[0] : this.#session.changes;
@@ -264,15 +314,35 @@ export class ReplicatedConnection implements ListenerConnection {
   async #read(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
     const open = this.#open;
     if (open === undefined) return this.#withReader((one) => one.read(info, params, this.#session));
-    if (open.leader !== undefined) return open.leader.execute("statement", info.sql, params);
+    if (open.leader === undefined)
+      return (await this.#snapshotOf(open)).read(info, params, this.#session);
+    open.isConfirmed = false;
+    if (hasWritingCall(info.sql)) open.lockIndex = undefined;
+    return open.leader.execute("statement", info.sql, params, info.rowsMax);
+  }
+
+  async #snapshotOf(open: OpenTransaction): Promise<ReadSnapshot> {
     open.snapshot ??= await this.#withReaders((readers) =>
       ReadSnapshot.open(readers, open.mode !== "read", () => this.#isClosed),
     );
-    return open.snapshot.read(info, params, this.#session);
+    return open.snapshot;
   }
 
-  #withReaders<T>(use: (readers: Readers) => Promise<T>): Promise<T> {
-    const { read = {} } = this.#options;
+  async #readDataVersion(): Promise<number> {
+    const open = this.#open;
+    const { feed } = this.#deps;
+    const { index } =
+      open === undefined || open.leader !== undefined
+        ? await this.#withReaders(async () => feed.position, open && "LEADER")
+        : (await this.#snapshotOf(open)).position;
+    this.#dataVersion ??= new DataVersion(feed, index);
+    return this.#dataVersion.read(index);
+  }
+
+  /** @param level - replaces the connection's level */
+  #withReaders<T>(use: (readers: Readers) => Promise<T>, level?: "LEADER"): Promise<T> {
+    const { read: own = {} } = this.#options;
+    const read = level === undefined ? own : { ...own, level };
     const mayWait = (): boolean => !this.#isClosed && !read.timeoutMs && !read.signal?.aborted;
     return whileApplying(this.#deps, mayWait, () => this.#deps.withReaders(read, use));
   }
@@ -311,7 +381,9 @@ export class ReplicatedConnection implements ListenerConnection {
     const options =
       write.timeoutMs && extraMs ? { ...write, timeoutMs: extraMs + commitTimeoutMs } : write;
     const call = { id: sender.nextId(), options, extraMs, isAbandoned: () => this.#isClosed };
-    return (await sendLongWrite<T>(this.#deps, call, data, { waitMs })).result;
+    const { index, result } = await sendLongWrite<T>(this.#deps, call, data, { waitMs });
+    this.#dataVersion?.onCommit(index);
+    return result;
   }
 
   #writeOptions(requestId: string | undefined): CommandOptions {
@@ -380,6 +452,7 @@ export class ReplicatedConnection implements ListenerConnection {
       for (const at of open.savepoints.keys()) await leader.execute("control", `SAVEPOINT s${at}`);
       open.snapshot?.release();
       open.snapshot = undefined;
+      open.lockIndex = commandIndex;
       return isDuplicate;
     } catch (error) {
       leader.end();
@@ -399,7 +472,10 @@ export class ReplicatedConnection implements ListenerConnection {
     if (open === undefined) throw misuse("cannot commit - no transaction is active");
     try {
       if (open.failure !== undefined) throw open.failure;
-      const receipt = await open.leader?.commit(result, this.#writeOptions(requestId));
+      const options = this.#writeOptions(requestId);
+      const needsEntry = open.leader !== undefined && (await this.#needsEntry(open, options));
+      const receipt = needsEntry ? await open.leader?.commit(result, options) : undefined;
+      if (receipt !== undefined) this.#dataVersion?.onCommit(receipt.index);
       const position = open.snapshot?.position ?? NO_POSITION;
       this.#end();
       return receipt ?? { ...position, durability: "local", replayed: false, result };
@@ -409,6 +485,19 @@ export class ReplicatedConnection implements ListenerConnection {
       if (open.mode === "savepoint") this.#failedSavepoint = open.savepoints[0];
       throw error;
     }
+  }
+
+  /**
+   * WG-11: a holder of the lock that has not written needs no entry, if the state that it read is
+   * still the latest after a barrier. A deposed leader may have granted the lock on an old state.
+   */
+  async #needsEntry(open: OpenTransaction, { requestId, term }: CommandOptions): Promise<boolean> {
+    if (open.lockIndex === undefined || requestId !== undefined) return true;
+    if (open.isConfirmed) return false;
+    if (term !== undefined) return true;
+    const pin = (readers: Readers) => ReadSnapshot.open(readers, false, () => this.#isClosed);
+    open.snapshot ??= await this.#withReaders(pin, "LEADER");
+    return open.snapshot.commandIndex !== open.lockIndex;
   }
 
   async #savepoint(

@@ -1,6 +1,7 @@
 import type { AnyReplicator } from "../../replication/client/index.js";
 import type { ApplyOptions, StateReadOptions } from "../../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../../runtime/index.js";
+import type { CommandFeed } from "../../state-machine/command-feed.js";
 import type { Sender } from "../sender.js";
 import type { Readers } from "./readers.js";
 
@@ -14,6 +15,7 @@ export type WithReaders = <T>(
 export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly replicator: Pick<AnyReplicator, "order" | "onEvent" | "leaderId" | "nodeId">;
   readonly sender: Sender;
+  readonly feed: CommandFeed;
   readonly random: Random;
   readonly commitTimeoutMs: number;
   /** If set, a write with an unknown outcome is repeated under its request id for this long. */

@@ -78,13 +78,14 @@ export class LeaderTransaction {
     kind: StatementRequest["kind"],
     sql: string,
     values: SqlParams = [],
+    rowsMax?: number,
   ): Promise<PackedResult> {
     const params = stringify(values);
     if (Buffer.byteLength(sql) + Buffer.byteLength(params) > ENTRY_LIMITS.resultBytesMax) {
       const message = "the statement was not run: with blobs in base64, it exceeds 16 MiB";
       throw new ReplicationError("TOO_LARGE", message);
     }
-    const request = { kind, id: this.#id, sql, params };
+    const request = { kind, id: this.#id, sql, params, ...(rowsMax && { rowsMax }) };
     const response = await whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
       this.#request<StatementResponse>(request, options.timeoutMs || this.#timeoutMs, options),
     ).catch((error: Error) => {

@@ -9,7 +9,7 @@ import type { LeaderTransaction } from "./leader-transaction.js";
 import type { BorrowedReader, Pinned, Readers } from "./readers.js";
 
 interface PastRead {
-  readonly sql: string;
+  readonly info: StatementInfo;
   readonly params: SqlParams;
   readonly digest: string;
 }
@@ -17,9 +17,9 @@ interface PastRead {
 /** The local snapshot that a transaction reads until its first write. */
 export class ReadSnapshot {
   readonly position: Position;
+  readonly commandIndex: number;
   readonly #pool: Readers;
   readonly #reader: BorrowedReader;
-  readonly #commandIndex: number;
   /** Undefined if the reads cannot be repeated on the leader. */
   #reads: PastRead[] | undefined;
 
@@ -27,7 +27,7 @@ export class ReadSnapshot {
     this.position = pinned.position;
     this.#pool = pool;
     this.#reader = reader;
-    this.#commandIndex = pinned.commandIndex;
+    this.commandIndex = pinned.commandIndex;
     this.#reads = mayWrite ? [] : undefined;
   }
 
@@ -51,7 +51,7 @@ export class ReadSnapshot {
     this.#reads = undefined;
     const result = await this.#reader.read(info, params, session);
     if (reads === undefined || reads.length >= SQLITE_LIMITS.repeatedReadsMax) return result;
-    reads.push({ sql: info.sql, params, digest: digestOf(result) });
+    reads.push({ info, params, digest: digestOf(result) });
     this.#reads = reads;
     return result;
   }
@@ -61,10 +61,11 @@ export class ReadSnapshot {
    * write, which on a follower of a busy cluster would be nearly always.
    */
   async isCurrent(leader: LeaderTransaction, commandIndex: number): Promise<boolean> {
-    if (commandIndex === this.#commandIndex) return true;
-    for (const { sql, params, digest } of this.#reads ?? []) {
-      const result = await leader.execute("statement", sql, params).catch(() => undefined);
-      if (result === undefined || digestOf(result) !== digest) return false;
+    if (commandIndex === this.commandIndex) return true;
+    for (const { info, params, digest } of this.#reads ?? []) {
+      const { sql, rowsMax } = info;
+      const result = await leader.execute("statement", sql, params, rowsMax).catch(() => undefined);
+      if (result === undefined || digestOf(result, rowsMax) !== digest) return false;
     }
     return this.#reads !== undefined;
   }
@@ -74,8 +75,8 @@ export class ReadSnapshot {
   }
 }
 
-function digestOf([, , columns, rows]: PackedResult): string {
+function digestOf([, , columns, rows]: PackedResult, rowsMax?: number): string {
   return createHash("sha256")
-    .update(stringify([columns, rows]))
+    .update(stringify([columns, rows?.slice(0, rowsMax)]))
     .digest("base64");
 }

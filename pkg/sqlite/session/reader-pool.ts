@@ -53,7 +53,7 @@ export class PooledReader implements BorrowedReader {
     this.#session = session;
     return this.#attempt(() => {
       const statement = this.#statements.get(info.sql) ?? this.#prepare(info);
-      const rows = readRows(statement.raw(), params, resultCheck(room));
+      const rows = readRows(statement.raw(), params, resultCheck(room), info.rowsMax);
       if (version === undefined) return describeStatement(statement, rows);
       let known = this.#described.get(statement);
       if (known?.version !== version) {

@@ -45,6 +45,8 @@ export interface StatementInfo {
   readonly syntaxError?: Error | undefined;
   /** True if a migration can contain it only from `IGNORED_PRAGMAS_LEVEL`. */
   readonly isIgnoredPragma?: boolean;
+  /** Set by the caller of a read that wants only its first rows. */
+  readonly rowsMax?: number | undefined;
   readonly createsTemporary: boolean;
   /** Set for a statement that the writer does not simply pass to SQLite. */
   readonly maintenance?: "vacuum" | "incremental_vacuum" | "analyze" | "optimize";

@@ -372,7 +372,10 @@ export class Executor {
     isExact: boolean,
   ): PackedResult {
     this.functions.hasReadClock = false;
-    const rows = statement.reader ? readRows(statement, params, checkResultSize) : undefined;
+    const checkSize = this.functions.isLocalRead ? checkReadSize : checkResultSize;
+    const rows = statement.reader
+      ? readRows(statement, params, checkSize, info.rowsMax)
+      : undefined;
     const { changes, lastInsertRowid } = rows ? this.#counters(info) : statement.run(params);
     checkRowids?.();
     if (info.maintenance === "analyze") publishStatistics(this.#connection);
@@ -431,6 +434,14 @@ export class Executor {
     this.#writeSession.run(withChanges ? changes : 1, lastInsertRowid);
     if (withChanges && changes === 0) this.#connection.exec("DELETE FROM _nornic_session WHERE 0");
   }
+}
+
+function checkReadSize(bytes: number): void {
+  if (bytes <= ENTRY_LIMITS.resultBytesMax) return;
+  throw new ReplicationError(
+    "TOO_LARGE",
+    `the result of a query on the leader exceeds ${ENTRY_LIMITS.resultBytesMax / 2 ** 20} MiB; its transaction is still open: add a LIMIT, or read outside the transaction`,
+  );
 }
 
 export function checkResultSize(bytes: number): void {

@@ -5,6 +5,7 @@ import { FailedStatement, invalid } from "../errors.js";
 import type { ConnectionState, Counters, Flag, Step, Transcript } from "../execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
+import { hasWritingCall } from "../sql/writing-call.js";
 import { type TimeZone, UTC } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { Executor } from "./executor.js";
@@ -12,8 +13,6 @@ import type { Executor } from "./executor.js";
 /** Connections number their savepoints, so that no name collides with the writer's own. */
 const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;
 const SET_FLAG = /^PRAGMA (\w+) = (true|false)$/;
-/** How a SELECT can write: by merging an FTS3 or FTS4 index, or by running ANALYZE. */
-const WRITING_CALL = /\boptimize["'`\]]?\s*\(|\bpragma_optimize\b/i;
 
 /** Executes the statements of one transaction, and keeps what a replica needs to repeat them. */
 export class Recording {
@@ -38,15 +37,15 @@ export class Recording {
   }
 
   /** A statement that throws is undone, and is not recorded. */
-  run(sql: string, params: SqlParams, timeMs: number): PackedResult {
+  run(sql: string, params: SqlParams, timeMs: number, rowsMax?: number): PackedResult {
     const executor = this.#executor;
     const info = classify(sql);
     this.#ordinal += 1;
     const plain = [sql, params, this.#ordinal, timeMs] as const;
     const step: Step = this.#counters ? [...plain, this.#counters] : plain;
-    if (info.isReadOnly && !WRITING_CALL.test(sql)) {
+    if (info.isReadOnly && !hasWritingCall(sql)) {
       beginStep(executor, this.transcript.seed, step, this.#zone);
-      return executor.read(info, params);
+      return executor.read(rowsMax === undefined ? info : { ...info, rowsMax }, params);
     }
     this.isIsolated ||= info.kind !== "dml";
     try {

@@ -190,14 +190,16 @@ export class Speculation {
     return { commandIndex, isDuplicate: requestId !== null && this.#applier.wasApplied(requestId) };
   }
 
-  statement({ id, kind, sql, params }: StatementRequest): StatementResponse {
+  statement({ id, kind, sql, params, rowsMax }: StatementRequest): StatementResponse {
     const { connection, executor } = this.#applier;
     if (this.#transaction?.id !== id) throw lostTransaction();
     const { recording } = this.#resume();
     try {
       if (kind === "control") return stringify(recording.control(sql));
       if (kind === "describe") return stringify(executor.describe(classify(sql)));
-      return stringify(recording.run(sql, parse(params) as SqlParams, this.#clock.wallMs()));
+      return stringify(
+        recording.run(sql, parse(params) as SqlParams, this.#clock.wallMs(), rowsMax),
+      );
     } catch (error) {
       const rejection = this.#toFailure(error);
       const hasEnded = !connection.inTransaction;

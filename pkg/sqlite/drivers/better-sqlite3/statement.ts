@@ -6,7 +6,7 @@ import type { Compiled } from "../connection.js";
 import { firstStatement, type Plan, planOf } from "../plan.js";
 import type { Steps } from "../protocol.js";
 import { expandedSql } from "../scratch.js";
-import { arraysOf, nativeArguments, objectsOf } from "../values.js";
+import { arraysOf, nativeArguments, objectsOf, wellFormedArgument } from "../values.js";
 import { toggleOf, valuesOf } from "./arguments.js";
 import { Handle } from "./handle.js";
 import { Cursor, StatementIterator } from "./iterator.js";
@@ -149,7 +149,7 @@ export class Statement {
 
   #call(method: Method, args: readonly unknown[]): unknown {
     if (this.#isLocal() && this.#bound === undefined && this.#handle.verbose === undefined)
-      return this.#read(method, args);
+      return this.#read(method, args.map(wellFormedArgument));
     const values = this.#values(args);
     this.#handle.trace(this.#plan, values);
     return this.#execute(method, values);
@@ -182,7 +182,8 @@ export class Statement {
       const rows = this.#rowsOf(result, origins);
       return method === "get" ? rows[0] : rows;
     };
-    return handle.block(handle.connection.execute({ plan, values, local, convert }));
+    const rowsMax = method === "get" ? 1 : undefined;
+    return handle.block(handle.connection.execute({ plan, values, rowsMax, local, convert }));
   }
 
   #local(): NativeStatement {

@@ -100,7 +100,8 @@ export class DriverLink {
 
   async #callResumably(...[method, args]: DriverCall): Promise<Response> {
     const id = args[0] as number;
-    if (method === "execute" || method === "describe") return this.#callSession(method, args);
+    if (method === "execute" || method === "describe" || method === "confirm")
+      return this.#callSession(method, args);
     if (method === "close" || method === "alive") {
       if (method === "close") this.#handles.delete(id);
       if (this.#phase.name === "connected") await this.#phase.connection.call(method, args);
@@ -118,7 +119,10 @@ export class DriverLink {
     }
   }
 
-  async #callSession(method: "execute" | "describe", args: readonly unknown[]): Promise<Response> {
+  async #callSession(
+    method: "execute" | "describe" | "confirm",
+    args: readonly unknown[],
+  ): Promise<Response> {
     const [id, sql] = args as [number, string];
     const handle = this.#handles.get(id);
     this.#requests += 1;

@@ -61,6 +61,10 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     return { ...(await this.execute(...args)), saved: session.save() };
   }
 
+  confirm(handle: number): Promise<SessionResponse> {
+    return this.#session(handle).confirm();
+  }
+
   describe(handle: number, sql: string): Promise<SessionResponse> {
     return this.#session(handle).describe(sql);
   }

@@ -7,6 +7,7 @@ import { type Control, parseControl } from "../../session/control.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import type { ConnectionOptions, ConnectionResult, SavedTransaction } from "../../session/types.js";
 import { classify } from "../../sql/classify.js";
+import { hasWritingCall } from "../../sql/writing-call.js";
 import type { TimeZone } from "../../time-zone.js";
 import type { SqlParams } from "../../values.js";
 import { unknownOutcome } from "../errors.js";
@@ -55,11 +56,18 @@ export class DriverSession implements LockHolder {
     });
   }
 
-  execute(sql: string, params: SqlParams, zone?: TimeZone): Promise<SessionResponse> {
+  execute(
+    sql: string,
+    params: SqlParams,
+    zone?: TimeZone,
+    rowsMax?: number,
+  ): Promise<SessionResponse> {
     this.#connection.zone = zone;
     const { request } = this;
     return this.#respond(() =>
-      request?.isRepeated ? this.#repeat(sql, params, request) : this.#execute(sql, params),
+      request?.isRepeated
+        ? this.#repeat(sql, params, request, rowsMax)
+        : this.#execute(sql, params, rowsMax),
     );
   }
 
@@ -72,6 +80,18 @@ export class DriverSession implements LockHolder {
     this.#connection.restore(connection);
     const failure = fromRejection(lostTransaction("the node's process has ended"));
     if (transaction !== undefined) this.#connection.reopen(failure, transaction);
+  }
+
+  confirm(): Promise<SessionResponse> {
+    return this.#respond(async () => {
+      this.#early &&= { hasRead: true };
+      await acrossOutage(
+        this.#deps,
+        () => true,
+        () => this.#connection.confirmLock(),
+      );
+      return { columns: [], rows: [], changes: 0, lastInsertRowid: 0n };
+    });
   }
 
   describe(sql: string): Promise<SessionResponse> {
@@ -113,6 +133,7 @@ export class DriverSession implements LockHolder {
     sql: string,
     params: SqlParams,
     { id }: StatementRequest,
+    rowsMax?: number,
   ): Promise<ConnectionResult> {
     const control = parseControl(sql);
     const { transaction } = this.#connection;
@@ -126,7 +147,7 @@ export class DriverSession implements LockHolder {
       if (isCommitted) return this.#connection.execute("ROLLBACK");
     }
     try {
-      return await this.#execute(sql, params);
+      return await this.#execute(sql, params, rowsMax);
     } catch (error) {
       const isWrite = transaction === undefined && !control && !classify(sql).isReadOnly;
       // A refusal of this attempt says nothing about the first one.
@@ -135,14 +156,15 @@ export class DriverSession implements LockHolder {
   }
 
   /** Waits for the other handles of the thread if the statement needs the lock, and then runs it. */
-  async #execute(sql: string, params: SqlParams): Promise<ConnectionResult> {
+  async #execute(sql: string, params: SqlParams, rowsMax?: number): Promise<ConnectionResult> {
     const { isAutocommit, hasFailed } = this.#connection;
     const { isQueryOnly, busyMs } = this.#connection.save();
     const { isReadOnly, isBlocking } = this.#options;
     const control = parseControl(sql);
     const mode = control?.kind === "begin" && isAutocommit ? control.mode : undefined;
     const writes = control === undefined && !classify(sql).isReadOnly;
-    if (control === undefined) this.#early &&= writes ? undefined : { hasRead: true };
+    if (control === undefined)
+      this.#early &&= writes || hasWritingCall(sql) ? undefined : { hasRead: true };
     if (!isReadOnly && !isQueryOnly && !hasFailed && this.#lock.holder !== this) {
       if (mode === "deferred" && this.#lock.holder === undefined) return this.#beginWithLock();
       // A write in autocommit waits for the lock, but does not keep it.
@@ -150,7 +172,7 @@ export class DriverSession implements LockHolder {
       if (writes || mode === "immediate") await this.#lock.acquire(nextHolder, busyMs, isBlocking);
     }
     try {
-      return await this.#run(sql, params);
+      return await this.#run(sql, params, rowsMax);
     } catch (error) {
       const isCommit = control !== undefined && !isAutocommit && this.#connection.isAutocommit;
       throw isCommit ? this.#commitError(error) : error;
@@ -170,13 +192,15 @@ export class DriverSession implements LockHolder {
     }
   }
 
-  #run(sql: string, params: SqlParams): Promise<ConnectionResult> {
+  #run(sql: string, params: SqlParams, rowsMax?: number): Promise<ConnectionResult> {
     const connection = this.#connection;
-    const { isAutocommit } = connection;
+    const { isAutocommit, lockIndex } = connection;
+    // A commit with a request id is logged, even if its transaction has not written.
+    const requestId = lockIndex === undefined ? this.request?.id : undefined;
     return acrossOutage(
       this.#deps,
       () => connection.isAutocommit === isAutocommit,
-      () => connection.execute(sql, params, this.request?.id),
+      () => connection.execute(sql, params, requestId, rowsMax),
     );
   }
 
@@ -195,11 +219,13 @@ export class DriverSession implements LockHolder {
   }
 
   #state(): SessionState {
-    const { isAutocommit, hasFailed, holdsLock } = this.#connection;
+    const { isAutocommit, hasFailed, holdsLock, lockIndex } = this.#connection;
     const { changes, lastInsertRowid } = this.#connection.save();
     const open = holdsLock ? "locked" : hasFailed ? "failed" : "deferred";
     return {
       transaction: isAutocommit ? "none" : open,
+      lockIndex,
+      isYieldable: this.#early !== undefined,
       changes,
       lastInsertRowid: BigInt(lastInsertRowid),
     };

@@ -39,7 +39,7 @@ export class Handle {
     return this.connection.node.run(steps);
   }
 
-  /** @param wanted - a local read stops after the `first` row */
+  /** @param wanted - a read stops after the `first` row */
   *query(
     prepared: Prepared,
     values: readonly SqlParam[],
@@ -64,6 +64,7 @@ export class Handle {
       plan,
       values,
       ticket,
+      rowsMax: wanted === "first" ? 1 : undefined,
       local,
       convert: (result) => objectsOf(result, false),
     });

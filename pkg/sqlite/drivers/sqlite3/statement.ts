@@ -1,4 +1,5 @@
 import { EventEmitter } from "node:events";
+import type { ReplicationError } from "../../../replication/errors.js";
 import type { Row, SqlParam } from "../../values.js";
 import { firstStatement } from "../plan.js";
 import { type Bindings, bindingsOf, bindTo } from "./bindings.js";
@@ -75,7 +76,7 @@ export class Statement extends EventEmitter {
   get(...args: unknown[]): this {
     const callback = takeCallback(args);
     return this.#schedule(args, callback, async (query) => {
-      this.#rest ??= (await query(this.#isSingleUse ? "first" : "all")).values();
+      this.#rest ??= this.#isSingleUse ? (await query("first")).values() : await allOrFirst(query);
       const row = this.#rest.next().value;
       return row === undefined ? this.#report(callback, null) : this.#report(callback, null, row);
     });
@@ -187,5 +188,19 @@ export class Statement extends EventEmitter {
 
   #report(callback: Callback | undefined, ...results: unknown[]): Report {
     return callback && (() => callback.apply(this, results));
+  }
+}
+
+/** If the result is too large for the leader, `get()` still returns its first row. */
+async function allOrFirst(query: Query): Promise<Iterator<Row, undefined>> {
+  try {
+    return (await query("all")).values();
+  } catch (error) {
+    if ((error as ReplicationError).code !== "TOO_LARGE") throw error;
+    const rows = await query("first");
+    return (function* (): Generator<Row, undefined> {
+      yield* rows;
+      throw error;
+    })();
   }
 }
