@@ -209,7 +209,7 @@ export class Cluster {
     // The locks name this process, which stays alive. An upload may be renamed during the copy.
     cpSync(this.home, image, {
       recursive: true,
-      filter: (file) => !/LOCK|\.lock|\.partial$/.test(file),
+      filter: (file) => !/LOCK|\.lock|\.partial$|\.sock$/.test(file),
     });
     await this.stop();
     await this.stopWitness();

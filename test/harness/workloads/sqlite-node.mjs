@@ -18,7 +18,15 @@ delay.enable();
 /** `maxRSS` would include the parent's memory at the fork. */
 const peakKiB = () => /VmHWM:\s*(\d+)/.exec(readFileSync("/proc/self/status", "utf8"))[1];
 
+let holder;
+
 const own = {
+  /** With this timeout, the idle transaction keeps the lock. */
+  async holdLock() {
+    holder = (await opening).connect({ write: { timeoutMs: 600_000 } });
+    await holder.execute("BEGIN IMMEDIATE");
+  },
+  releaseLock: () => holder.close(),
   runPlan: async (plan) => runPlan(await opening, plan),
   usage: () => ({ peakMiB: peakKiB() / 1024, stallMs: delay.max / 1e6 }),
 };

@@ -87,6 +87,15 @@ it("every level of a lost transaction unwinds, and none of them commits", async 
   expect([db.inTransaction, counter(db)]).toEqual([false, 12]);
 });
 
+it("the death of a follower frees its lock within the busy timeout of sqlite3", async () => {
+  const { sqlite3, others } = await driversOnFollower("raft");
+  const db = new sqlite3.Database(FILE);
+  await promised(db, "run", SCHEMA);
+  await others[1].call("holdLock");
+  await others[1].kill();
+  await promised(db, "run", INCREMENT);
+});
+
 it("a commit without a response is resolved, and applied once", async () => {
   const { sqlite3, others } = await driversOnFollower("ha_standby", {
     NORNICDB_CLUSTER_RAFT_COMMIT_TIMEOUT: "1s",

@@ -5,10 +5,11 @@ import path from "node:path";
 import RealDatabase from "better-sqlite3";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
 import { scaled } from "../../support/lane-sampling.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
+import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
 
 const SAMPLE = { seed: Number(process.env.SIM_SEED ?? 1), numRuns: scaled(400, 5_000) };
 const SCHEMA = `PRAGMA journal_mode = WAL;
@@ -174,5 +175,91 @@ describe("sqlite3", requires("node-sqlite3"), () => {
     const actual = await trace(new sqlite3.Database(FILE));
     for (const [at, one] of expected.entries()) expect(actual[at]).toEqual(one);
     expect(actual).toHaveLength(expected.length);
+  });
+
+  it("keeps every order that the real package guarantees by default and in parallelize()", async () => {
+    const { tree } = fc.letrec((tie) => ({
+      call: fc.oneof(
+        { maxDepth: 2 },
+        ...["run", "get", "prepare", "exec", "wait"].map((kind) => fc.constant({ kind })),
+        fc.record({ kind: oneOf("serialize", "parallelize", "callback"), calls: tie("tree") }),
+        fc.record({ kind: oneOf("serialize", "parallelize") }),
+      ),
+      tree: fc.array(tie("call"), { minLength: 2, maxLength: 5 }),
+    }));
+    /** @returns the order of the callbacks, and the pairs that an exclusive call orders */
+    const trace = async (db, program) => {
+      const order = [];
+      const issued = [];
+      const pending = [];
+      let isSerialized = false;
+      const expectCall = (name: string, then?: () => void) => {
+        let done: () => void;
+        pending.push(new Promise((resolve) => (done = resolve)));
+        return (error) => {
+          order.push(error ? `${name}: ${error.message}` : name);
+          then?.();
+          done();
+        };
+      };
+      const issue = (calls, prefix: string, isTopLevel: boolean) => {
+        for (const [at, { kind, calls: inner }] of calls.entries()) {
+          const name = `${prefix}${at}`;
+          const insert = `INSERT INTO o VALUES ('${name}')`;
+          if (kind.endsWith("ize")) {
+            if (!isTopLevel) continue;
+            const before = isSerialized;
+            isSerialized = kind === "serialize";
+            db[kind](inner && (() => issue(inner, `${name}.`, true)));
+            if (inner) isSerialized = before;
+            continue;
+          }
+          const isExclusive = isSerialized || kind === "exec" || kind === "wait";
+          if (isTopLevel) issued.push({ name, isExclusive });
+          const callback = expectCall(name, inner && (() => issue(inner, `${name}>`, false)));
+          if (kind === "wait") db.wait(callback);
+          else if (kind === "prepare") db.prepare(insert).run().run(callback).finalize();
+          else if (kind === "get") db.get("SELECT 1", callback);
+          else db[kind === "exec" ? "exec" : "run"](insert, callback);
+        }
+      };
+      await promised(db, "exec", "DROP TABLE IF EXISTS o; CREATE TABLE o (name)");
+      issue(program, "", true);
+      while (pending.length > 0) await pending.shift();
+      db.parallelize();
+      const rows = await promised(db, "all", "SELECT name FROM o ORDER BY 1");
+      // An exclusive call follows all that were issued before it, unless a parallel one overtook it.
+      const exclusive = issued.filter(({ isExclusive }) => isExclusive).map(({ name }) => name);
+      const waited = exclusive.map((name) => {
+        const earlier = issued.slice(
+          0,
+          issued.findIndex((one) => one.name === name),
+        );
+        return earlier.every((one) => order.indexOf(one.name) < order.indexOf(name));
+      });
+      return { rows, waited, callbacks: order.toSorted() };
+    };
+    const real = createRequire(import.meta.url)(NODE_SQLITE3);
+    const { sqlite3 } = driversOn((await clusterEnvironments("standalone"))[0]);
+    const [ours, theirs] = [new sqlite3.Database(FILE), new real.Database(":memory:")];
+    for (const program of fc.sample(tree, { ...SAMPLE, numRuns: scaled(40, 1_000) }))
+      expect(await trace(ours, program), fc.stringify(program)).toEqual(
+        await trace(theirs, program),
+      );
+
+    // In the default order, a call overtakes an exclusive one that waits.
+    const overtaken = async (db) => {
+      const order = [];
+      await promised(db, "wait");
+      await new Promise((resolve) => setImmediate(resolve));
+      await promised(db, "get", "SELECT 1");
+      await new Promise((resolve) => setImmediate(resolve));
+      db.get("SELECT 1");
+      const last = promised(db, "exec", "SELECT 1").then(() => order.push("exec"));
+      await Promise.all([last, promised(db, "get", "SELECT 1").then(() => order.push("get"))]);
+      return order;
+    };
+    expect(await overtaken(ours)).toEqual(await overtaken(theirs));
+    await promised(theirs, "close");
   });
 });

@@ -9,7 +9,7 @@ import { bundleUrl } from "../../harness/nornicd.js";
 import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
 import { SqliteProcess } from "./node-process.js";
 
-const { startDrivers }: typeof import("./driver-bundle.js") = await import(
+export const { startDrivers }: typeof import("./driver-bundle.js") = await import(
   bundleUrl("own-sqlite-drivers")
 );
 
