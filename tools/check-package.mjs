@@ -27,7 +27,7 @@ if (unpackedSize > UNPACKED_BYTES_MAX)
   problems.push(`${size}; the limit is ${UNPACKED_BYTES_MAX / 1e6} MB`);
 const files = contents.map((file) => file.path);
 const expected =
-  /^(dist\/((cmd|examples|lib)\/.*\.c?js|lib\/(LICENSES\.txt|bom\.cdx\.json)|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.(png|svg)|examples\/README\.md|examples\/([\w-]+\/){1,2}[\w.-]+|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
+  /^(dist\/((cmd|examples|lib)\/.*\.c?js|lib\/(LICENSES\.txt|bom\.cdx\.json)|lib\/console\/[\w-]+\.(html|css|svg|woff2)|types\/.*\.d\.c?ts)|docs\/.*\.md|docs\/images\/[\w-]+\.(png|svg)|examples\/README\.md|examples\/([\w-]+\/){1,2}[\w.-]+|schema\/nornicd\.schema\.json|package\.json|README\.md|LICENSE|CHANGELOG\.md)$/;
 for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }

@@ -1,4 +1,4 @@
-import { stringifyJson } from "../../pkg/base/index.js";
+import { once, stringifyJson } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";
 import { readText } from "../../pkg/config/read-text.js";
 import {
@@ -10,8 +10,9 @@ import {
 import { isTransientCode } from "../../pkg/replication/errors.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
-import { Failure, usageError } from "./failure.js";
-import { type RequestOptions, request } from "./http-request.js";
+import { DEFAULT_ENDPOINT, type Endpoint, parseEndpoints, SOCKET_SCHEME } from "./endpoint.js";
+import { Failure } from "./failure.js";
+import { type RequestOptions, requestAt } from "./http-request.js";
 import { printable } from "./printable.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
@@ -20,7 +21,6 @@ const REQUEST_TIMEOUT_MS = 10_000;
 export const SLOW_REQUEST_TIMEOUT_MS = 290_000;
 /** Added to an admin command's timeout, so that the node's own error arrives first. */
 const RESPONSE_MARGIN_MS = 3_000;
-const ENDPOINTS_MAX = 64;
 /** Limit for buffered responses. Snapshots are streamed and exempt. */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -28,7 +28,13 @@ const CA_FILE = "NORNICDB_CA_FILE";
 
 export type Json = { readonly [name: string]: unknown };
 
+type Environment = Readonly<Record<string, string | undefined>>;
+
 export interface ClientOptions {
+  readonly config?: string | undefined;
+  readonly dataDir?: string | undefined;
+  /** The command was given `dataDir` only to find the socket, so no address may replace it. */
+  readonly usesOnlySocket?: boolean | undefined;
   readonly endpoint?: string | undefined;
   readonly token?: string | undefined;
   /** PEM file with the CA certificates that verify an https endpoint. */
@@ -50,16 +56,22 @@ export type SendOptions = Pick<RequestOptions, "method" | "headers" | "body" | "
 
 /** HTTP API client that tries the endpoints in order until one responds. */
 export class Client {
-  readonly #endpoints: readonly URL[];
+  #endpoints: readonly Endpoint[];
+  /** Replaces the endpoints by the socket of the local node, if there is one. */
+  readonly #locate: () => Promise<void>;
   readonly #headers: Readonly<Record<string, string>>;
   readonly #tls: Pick<RequestOptions, "trust" | "serverName">;
   /** The endpoint that responded; later requests stick to it. */
-  #current: URL | undefined;
+  #current: Endpoint | undefined;
 
   /** @throws Failure `USAGE` for an invalid URL list; ConfigError for an unreadable CA file */
-  constructor(options: ClientOptions, env: Readonly<Record<string, string | undefined>>) {
-    const list = options.endpoint ?? env.NORNICDB_ENDPOINT ?? "http://127.0.0.1:7474";
-    this.#endpoints = parseEndpoints(list);
+  constructor(options: ClientOptions, env: Environment) {
+    this.#endpoints = parseEndpoints(options.endpoint ?? env.NORNICDB_ENDPOINT ?? DEFAULT_ENDPOINT);
+    this.#locate = once(async () => {
+      if (!namesLocalNode(options, env)) return;
+      const local = await (await import("./local-node.js")).localEndpoint(options, env);
+      if (local !== undefined) this.#endpoints = parseEndpoints(local);
+    });
     const token = options.token ?? env.NORNICDB_TOKEN;
     this.#headers = token ? { authorization: authorization(token) } : {};
     const caFile = options.caFile ?? env[CA_FILE];
@@ -68,11 +80,12 @@ export class Client {
   }
 
   get endpoint(): string {
-    return (this.#current ?? this.#endpoints[0])!.href.replace(/\/$/, "");
+    return (this.#current ?? this.#endpoints[0])!.name;
   }
 
-  get endpoints(): readonly string[] {
-    return this.#endpoints.map(({ href }) => href);
+  async endpoints(): Promise<readonly string[]> {
+    await this.#locate();
+    return this.#endpoints.map(({ name }) => name);
   }
 
   async json(path: string, options: CallOptions = {}): Promise<Json> {
@@ -116,11 +129,16 @@ export class Client {
    * connect, the next request goes to the next endpoint.
    */
   async send(path: string, options: SendOptions): Promise<Response> {
+    await this.#locate();
     const endpoint = this.#current ?? this.#endpoints[0]!;
     const headers = { ...this.#headers, ...options.headers };
     try {
-      const url = new URL(path.slice(1), endpoint);
-      return await request(url, { ...options, headers, ...this.#tls, keepsAlive: true });
+      return await requestAt(endpoint, path, {
+        ...options,
+        headers,
+        ...this.#tls,
+        keepsAlive: true,
+      });
     } catch (error) {
       const failure = unreachable(this.endpoint, networkReason(error), error);
       if (endpoint === (this.#current ?? this.#endpoints[0])) this.useNextEndpoint();
@@ -134,6 +152,7 @@ export class Client {
   }
 
   async #requestAny<T>(path: string, options: CallOptions, read: Read<T>): Promise<T> {
+    await this.#locate();
     const failures: Failure[] = [];
     for (const endpoint of this.#current ? [this.#current] : this.#endpoints) {
       try {
@@ -152,7 +171,7 @@ export class Client {
 
   /** The timeout also covers `read`, which consumes the response. */
   async #requestOne<T>(
-    endpoint: URL,
+    endpoint: Endpoint,
     path: string,
     options: CallOptions,
     read: Read<T>,
@@ -160,9 +179,9 @@ export class Client {
     const abort = new AbortController();
     const limitMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS;
     const timer = setTimeout(() => abort.abort(), limitMs);
-    const at = endpoint.href.replace(/\/$/, "");
+    const at = endpoint.name;
     try {
-      const response = await request(new URL(path.slice(1), endpoint), {
+      const response = await requestAt(endpoint, path, {
         method: options.method ?? "GET",
         headers: {
           ...this.#headers,
@@ -186,28 +205,12 @@ export class Client {
 
 type Read<T> = (response: Response, endpoint: string) => Promise<T>;
 
-function parseEndpoints(list: string): URL[] {
-  const texts = list.split(",").map((text) => text.trim());
-  if (texts.length > ENDPOINTS_MAX) throw badEndpoint(list, `more than ${ENDPOINTS_MAX} URLs`);
-  return texts.map((text) => {
-    const withScheme = text.includes("://") ? text : `http://${text}`;
-    if (text === "" || !URL.canParse(withScheme)) throw badEndpoint(text, "not a URL");
-    const url = new URL(withScheme);
-    if (!/^https?:$/.test(url.protocol))
-      throw badEndpoint(text, "the scheme must be http:// or https://");
-    if (url.username || url.password) {
-      throw badEndpoint(url.host, "pass user and password with --token instead");
-    }
-    if (!url.pathname.endsWith("/")) url.pathname += "/";
-    return url;
-  });
-}
-
-function badEndpoint(text: string, reason: string): Failure {
-  return usageError(
-    `endpoint ${JSON.stringify(text)}: ${reason}`,
-    "set --endpoint or NORNICDB_ENDPOINT to http://host:port; separate several with commas",
-  );
+/** Whether anything names a data directory. Only then are the node's settings loaded. */
+function namesLocalNode({ endpoint, dataDir, config }: ClientOptions, env: Environment): boolean {
+  if (endpoint !== undefined) return false;
+  if (dataDir !== undefined) return true;
+  const named = config ?? env.NORNICDB_SQLITE_FILE ?? env.NORNICDB_DATA_DIR ?? env.NORNICDB_CONFIG;
+  return named !== undefined && env.NORNICDB_ENDPOINT === undefined;
 }
 
 /** A bearer token cannot contain a colon, so a value with one is user:password. */
@@ -271,12 +274,17 @@ function networkReason(error: unknown): string {
 
 function unreachable(endpoint: string, reason: string, cause: unknown): Failure {
   const { code } = Object(cause) as { readonly code?: unknown };
-  const next = TLS_HINTS[String(code)] ?? UNREACHABLE_HINT;
-  return new Failure(EXIT.unreachable, "UNREACHABLE", `${endpoint}: ${reason}`, next, { cause });
+  const isSocket = endpoint.startsWith(SOCKET_SCHEME);
+  const isStopped = isSocket && (code === "ENOENT" || code === "ECONNREFUSED");
+  const message = `${endpoint}: ${isStopped ? "no node listens on this socket" : reason}`;
+  const next = isSocket ? SOCKET_HINT : (TLS_HINTS[String(code)] ?? UNREACHABLE_HINT);
+  return new Failure(EXIT.unreachable, "UNREACHABLE", message, next, { cause });
 }
 
 const UNREACHABLE_HINT =
-  "check that the node is running and that --endpoint is its HTTP address; nornicctl doctor";
+  "check that the node is running and that --endpoint is its HTTP address; for an application, set its NORNICDB_SQLITE_FILE, or give it NORNICDB_ADMIN_ADDR; nornicctl doctor";
+const SOCKET_HINT =
+  "start the application, and run this as its user; nornicd and programs that open their own node need --endpoint; nornicctl doctor";
 const CA_HINT = `pass the CA certificate with --ca-file or ${CA_FILE}`;
 
 const TLS_HINTS: Readonly<Record<string, string>> = {

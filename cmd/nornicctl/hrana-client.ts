@@ -1,5 +1,6 @@
 import { EXIT } from "../exit-codes.js";
 import { Client, type ClientOptions, type Json } from "./client.js";
+import { SOCKET_SCHEME } from "./endpoint.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
 
@@ -20,9 +21,11 @@ export function hranaClient(
       EXIT.failed,
       "NO_SQL",
       `${client.endpoint} is a SQLite node without a Hrana listener, which this command needs`,
-      "start the node with NORNICDB_HRANA_ADDR=127.0.0.1:8080, or run on its machine: sqlite3 -readonly DATA_DIR/sqlite/main.db",
+      "start the node with NORNICDB_HRANA_ADDR=127.0.0.1:0, which takes any free port, or run on its machine: sqlite3 -readonly DATA_DIR/sqlite/main.db",
     );
   }
+  if (client.endpoint.startsWith(SOCKET_SCHEME))
+    return new Client({ ...options, endpoint: hrana }, io.env);
   // Keep the host name that the user gave: the node's own may be unreachable.
   const url = new URL("/", client.endpoint);
   url.port = new URL(hrana).port;

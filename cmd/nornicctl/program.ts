@@ -176,8 +176,28 @@ function buildProgram(io: Io, print: Print): Command {
   });
   addConfigCommands(program, actions);
   addDoctor(program, actions);
+  addSocketOption(program);
   groupHelpByTask(program);
   return program;
+}
+
+/** Adds `--data-dir` to the subcommands that only call a node. */
+function addSocketOption(command: Command): void {
+  for (const subcommand of command.commands) addSocketOption(subcommand);
+  const existing = command.options.find(({ long }) => long === "--data-dir");
+  // Released subcommands fall back to an address. An import must never reach another node.
+  if (command.parent?.name() === "sqlite") existing?.implies({ usesOnlySocket: true });
+  // `snapshot info` only reads its argument.
+  if (command.commands.length > 0 || existing || command.name() === "info") return;
+  const option = new Option(
+    "--data-dir <folder>",
+    "use the socket of the application that runs there",
+  );
+  command.addOption(option.implies({ usesOnlySocket: true })).hook("preAction", () => {
+    const { endpoint, dataDir } = command.optsWithGlobals<Globals>();
+    if (endpoint !== undefined && dataDir !== undefined)
+      throw usageError("--endpoint and --data-dir both name the node", "omit one of them");
+  });
 }
 
 /** Loaded on demand: online subcommands should not pay for importing storage and configuration. */

@@ -1,4 +1,4 @@
-import { type IncomingMessage, STATUS_CODES } from "node:http";
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
 import type { AuthenticationPolicy } from "../admin/auth/authentication.js";
@@ -57,9 +57,8 @@ export class HranaServer {
       keepsTransactions: true,
     };
     this.#endpoints = new HttpEndpoints(this.#context);
-    this.#port = new HttpPort(
-      { ...deps, limits, encodeError },
-      (request, response) => void this.#endpoints.serve(request, response),
+    this.#port = new HttpPort({ ...deps, limits, encodeError }, (request, response) =>
+      this.serve(request, response),
     );
     this.#upgrader = new WebSocketServer({
       noServer: true,
@@ -88,6 +87,10 @@ export class HranaServer {
   /** @throws the operating system's error, such as `EADDRINUSE` */
   listen(): Promise<Address> {
     return this.#port.listen();
+  }
+
+  serve(request: IncomingMessage, response: ServerResponse): void {
+    void this.#endpoints.serve(request, response);
   }
 
   /** Closes the streams of revoked credentials. The certificate affects only new connections. */

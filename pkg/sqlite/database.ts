@@ -288,6 +288,10 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return withReaders;
   }
 
+  connectOn(readers: Readers, options: ConnectionOptions): ListenerConnection {
+    return this.connectWith(this.readsOn(readers), options);
+  }
+
   protected connectWith(withReaders: WithReaders, options: ConnectionOptions): ListenerConnection {
     return new ReplicatedConnection({ ...this.#connectionDeps, withReaders }, options);
   }

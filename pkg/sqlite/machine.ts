@@ -63,7 +63,7 @@ export class SqliteMachine implements StateMachine {
   /** Connects the write gate to the writer thread. */
   readonly gatePort: MessagePort;
   /** Readers in other processes, which must close the file before it is replaced or closed. */
-  otherReaders: { closeAll(): Promise<void> } | undefined;
+  readonly otherReaders = new Set<{ closeAll(): Promise<void> }>();
   /** Each ends the queries of the application's other threads or processes. */
   readonly recallReaders = new Set<() => Promise<void> | void>();
   /** Called when an import has replaced the database, also through a snapshot. */
@@ -118,7 +118,7 @@ export class SqliteMachine implements StateMachine {
       hasSnapshot: () => this.#snapshots.isPinned,
       endReaders: async () => {
         this.#readers.closeAll();
-        await this.otherReaders?.closeAll();
+        await this.#closeOtherReaders();
       },
     });
     this.feed = new CommandFeed(status.position, status.commandIndex);
@@ -219,6 +219,10 @@ export class SqliteMachine implements StateMachine {
     return this.#snapshots.pace(results);
   }
 
+  async #closeOtherReaders(): Promise<void> {
+    await Promise.all([...this.otherReaders].map((readers) => readers.closeAll()));
+  }
+
   format(): VersionedFormat {
     return this.#status.format;
   }
@@ -293,7 +297,7 @@ export class SqliteMachine implements StateMachine {
     try {
       await Promise.all([
         this.content.close(),
-        this.otherReaders?.closeAll(),
+        this.#closeOtherReaders(),
         ...[...this.recallReaders].map(async (recall) => recall()),
       ]);
       await this.#snapshots.detach();
@@ -358,7 +362,7 @@ export class SqliteMachine implements StateMachine {
     this.#closeReader();
     await Promise.all([
       this.content.interrupt(),
-      this.otherReaders?.closeAll(),
+      this.#closeOtherReaders(),
       ...[...this.recallReaders].map(async (recall) => recall()),
     ]);
     await this.#snapshots.detach();

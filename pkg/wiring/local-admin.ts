@@ -14,7 +14,6 @@ import type { Logger } from "../runtime/index.js";
 export class LocalAdmin {
   readonly #logger: Logger;
   readonly #attached = deferred<() => Promise<AdminListener>>();
-  readonly #sockets = new Set<Socket>();
   #opened: Promise<AdminListener> | undefined;
   #isClosed = false;
 
@@ -34,11 +33,11 @@ export class LocalAdmin {
     this.#attached.resolve(once(() => (this.#opened = open(history))));
   }
 
-  /** The request waits until the node has read its identity. */
+  /**
+   * The request waits until the node has read its identity.
+   * @param socket - paused; the caller handles its errors, and closes it when the node stops
+   */
   async accept(socket: Socket): Promise<void> {
-    this.#sockets.add(socket);
-    socket.pause().on("error", () => {});
-    socket.once("close", () => this.#sockets.delete(socket));
     try {
       const open = await this.#attached.promise;
       if (this.#isClosed) socket.destroy();
@@ -52,7 +51,6 @@ export class LocalAdmin {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const socket of this.#sockets) socket.destroy();
     await (await this.#opened?.catch(() => undefined))?.close();
   }
 }

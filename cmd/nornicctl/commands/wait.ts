@@ -17,10 +17,10 @@ export async function wait(
   io: Io,
 ): Promise<CommandResult> {
   const deadlineMs = systemClock.monotonicMs() + (options.timeout ?? TIMEOUT_MS);
-  const clients = new Client(options, io.env).endpoints.map(
-    (endpoint) => new Client({ ...options, endpoint }, io.env),
-  );
   for (;;) {
+    // The socket of a local node may appear meanwhile.
+    const endpoints = await new Client(options, io.env).endpoints();
+    const clients = endpoints.map((endpoint) => new Client({ ...options, endpoint }, io.env));
     const nodes = await Promise.all(
       clients.map(async (client) => ({
         endpoint: client.endpoint,

@@ -8,6 +8,7 @@ import { runChecks } from "./checks.js";
 import { isRunning } from "./data.js";
 import type { Finding } from "./finding.js";
 import { checkLastStart, checkOwner } from "./last-start.js";
+import { checkLauncher } from "./launcher.js";
 import { withServerName } from "./own-node.js";
 import type { Context, DoctorOptions } from "./recovery/context.js";
 import { type Assessment, diagnose } from "./recovery/diagnose.js";
@@ -25,6 +26,8 @@ export async function doctor(
   if (loaded === undefined) return report(findings);
   const { config } = loaded;
   if (options.endpoint === undefined && !isRunning(config)) {
+    const ofLauncher = checkLauncher(loaded);
+    if (ofLauncher.length > 0) return report([...findings, ...ofLauncher]);
     const ofOwner = checkOwner(config);
     findings.push(...checkLastStart(config), ...ofOwner);
     // A plan would create files that the node cannot open.

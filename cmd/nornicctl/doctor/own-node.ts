@@ -13,8 +13,10 @@ import { STORED_GRAPH, type StoredKind } from "../../../pkg/data-dir/stored-kind
 import { toCertificates } from "../../../pkg/runtime/node/certificates.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { Client, type ClientOptions, type Json } from "../client.js";
-import { request } from "../http-request.js";
+import { parseEndpoints } from "../endpoint.js";
+import { requestAt } from "../http-request.js";
 import type { Io } from "../io.js";
+import { socketEndpoint } from "../local-node.js";
 
 const PROBE_TIMEOUT_MS = 2_000;
 
@@ -46,8 +48,10 @@ function localUrl({ clientTls }: Config, address: HostPort): string | undefined 
   return `http${clientTls.enabled ? "s" : ""}://${formatHostPort({ ...address, host })}`;
 }
 
-/** The URL of the listener that serves the node's health, if it has one. */
-export function ownEndpoint(config: Config): string | undefined {
+/** The socket or the listener that serves the node's health, if it has one. */
+export async function ownEndpoint(config: Config): Promise<string | undefined> {
+  const socket = await socketEndpoint(config);
+  if (socket !== undefined) return socket;
   const { admin, http, witness } = config;
   if (admin !== undefined && !witness) return localUrl(config, admin.address);
   return http.enabled && mayHold(config, STORED_GRAPH) ? localUrl(config, http.address) : undefined;
@@ -72,7 +76,10 @@ export async function probeJson(endpoint: string | undefined, path: string): Pro
   if (endpoint === undefined) return {};
   try {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
-    const response = await request(new URL(endpoint + path), { signal, trust: "anyone" });
+    const response = await requestAt(parseEndpoints(endpoint)[0]!, path, {
+      signal,
+      trust: "anyone",
+    });
     return Object(await response.json());
   } catch {
     return {};
@@ -91,7 +98,7 @@ export async function findNode(
   options: ClientOptions,
   io: Io,
 ): Promise<Client | undefined> {
-  const endpoint = options.endpoint ?? ownEndpoint(config);
+  const endpoint = options.endpoint ?? (await ownEndpoint(config));
   if ((await runningNodeId(endpoint)) === undefined) return undefined;
   return new Client({ ...withServerName(options, config), endpoint }, io.env);
 }

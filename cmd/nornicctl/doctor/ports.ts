@@ -10,7 +10,7 @@ import { mayHold, namesListener, ownEndpoint, runningNodeId } from "./own-node.j
  * @param owner - the node that has locked the data directory, which need not serve HTTP
  */
 export async function checkPorts(loaded: LoadedConfig, owner?: string): Promise<Finding[]> {
-  const running = owner ?? (await runningNodeId(ownEndpoint(loaded.config)));
+  const running = owner ?? (await runningNodeId(await ownEndpoint(loaded.config)));
   const findings: Finding[] = [];
   for (const [name, address] of Object.entries(addressesOf(loaded)))
     if (address) findings.push(await checkPort(`${name} port`, address, running));

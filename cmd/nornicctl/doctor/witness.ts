@@ -15,7 +15,7 @@ export async function examineWitness(
   if (given === undefined && !config.witness) return undefined;
   if (given === undefined && !isRunning(config))
     return [{ name, status: "warn", detail: "is not running", next: "start it" }];
-  const endpoint = given ?? ownEndpoint(config);
+  const endpoint = given ?? (await ownEndpoint(config));
   if (endpoint === undefined) {
     const next = "run doctor on the pair's nodes, which test their witness";
     return [{ name, status: "warn", detail: "is running, without a fixed HTTP port", next }];

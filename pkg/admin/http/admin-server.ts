@@ -8,6 +8,8 @@ import { PROBLEM_SCHEMA } from "./schemas.js";
 export interface AdminExtension extends Pick<HttpApi, "addRoutes" | "discovery"> {
   /** Updates its gauges before a scrape. */
   measure(): Promise<void>;
+  /** What it serves differently on the socket in the data directory. */
+  readonly local?: Pick<HttpApi, "discovery"> & Pick<ListenerDeps, "intercept">;
 }
 
 /** Creates an HTTP server with only the health and admin routes. It loads no part of the database. */

@@ -1,4 +1,4 @@
-import type { RequestListener, Server } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { once } from "../../base/once.js";
@@ -37,6 +37,10 @@ export interface ListenerDeps
   readonly trustedProxies?: readonly string[] | undefined;
   /** Serves the web console to browsers at `/`. */
   readonly servesConsole?: boolean | undefined;
+  /** Sees each request before the routes, and returns true if it serves it. */
+  readonly intercept?:
+    | ((request: IncomingMessage, response: ServerResponse) => boolean)
+    | undefined;
 }
 
 export interface HttpServer {
@@ -101,9 +105,9 @@ class FastifyHttpServer implements HttpServer {
     };
     this.#events = new EventSockets(this.#context);
     let listener: RequestListener = () => {};
-    this.#port = new HttpPort({ ...deps, limits }, (request, response) =>
-      listener(request, response),
-    );
+    this.#port = new HttpPort({ ...deps, limits }, (request, response) => {
+      if (!deps.intercept?.(request, response)) listener(request, response);
+    });
     this.#app = fastify({
       logger: false,
       return503OnClosing: false,

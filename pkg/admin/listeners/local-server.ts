@@ -27,6 +27,7 @@ export function createLocalServer(
     address: { host: "localhost", port: 0 },
     timers: systemTimers,
     random: systemRandom,
+    intercept: extension?.local?.intercept,
   };
-  return createAdminServer(deps, extension);
+  return createAdminServer(deps, extension && { ...extension, ...extension.local });
 }

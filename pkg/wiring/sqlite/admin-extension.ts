@@ -1,3 +1,4 @@
+import type { RequestListener } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import type { AdminExtension } from "../../admin/http/admin-server.js";
 import { auditEntry } from "../../admin/http/audit.js";
@@ -7,13 +8,24 @@ import { sendJson } from "../../admin/http/response.js";
 import { addRoute } from "../../admin/http/route.js";
 import { ANY } from "../../admin/http/schemas.js";
 import { SERVICE_LIMITS } from "../../admin/limits.js";
+import { once } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Metrics } from "../../runtime/index.js";
 import { addImportRoutes } from "./import-routes.js";
 import type { Transactions } from "./transactions.js";
 
-/** The routes and metrics that a SQLite node adds to its admin listener. */
-export function sqliteAdmin(transactions: Transactions, metrics: Metrics): AdminExtension {
+const SQL_PATHS: readonly unknown[] = ["/v3/pipeline", "/dump"];
+
+/**
+ * The routes and metrics that a SQLite node adds to its admin listener.
+ * @param openLocalSql - called at the first statement on the socket in the data directory
+ */
+export function sqliteAdmin(
+  transactions: Transactions,
+  metrics: Metrics,
+  openLocalSql: () => Promise<RequestListener>,
+): AdminExtension {
+  const localSql = once(openLocalSql);
   const { listener, hranaUrl = null } = transactions.node;
   const set = (name: string, help: string, value = 0): void => metrics.gauge(name, help).set(value);
   listener?.streams.recordIn(metrics);
@@ -23,6 +35,17 @@ export function sqliteAdmin(transactions: Transactions, metrics: Metrics): Admin
       addImportRoutes(app, context, transactions.node);
     },
     discovery: () => ({ hrana: hranaUrl }),
+    local: {
+      discovery: () => ({ hrana: "/" }),
+      intercept(request, response) {
+        if (!SQL_PATHS.includes(request.url)) return false;
+        localSql().then(
+          (serve) => serve(request, response),
+          (error) => response.destroy(error),
+        );
+        return true;
+      },
+    },
     async measure() {
       const gate = await transactions
         .gateStatus(SERVICE_LIMITS.scrapeWaitMs)

@@ -6,6 +6,7 @@ import path from "node:path";
 import { deferred, once } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { localSocket } from "../../data-dir/layout.js";
+import { reportApplication } from "../../replication/client/application-status.js";
 import { listenLocal } from "../../runtime/node/local-socket.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { SqliteNode } from "../../sqlite/database.js";
@@ -16,10 +17,12 @@ import { serveSocket } from "../../sqlite/drivers/server/serve-socket.js";
 import { DriverService } from "../../sqlite/drivers/server/service.js";
 import type { SqliteMachine } from "../../sqlite/machine.js";
 import { ReadStatus } from "../../sqlite/remote/read-status.js";
+import { LocalAdmin } from "../local-admin.js";
 import { recordApplicationFile } from "./application-path.js";
 import type { ApplicationSettings } from "./application-settings.js";
 import { openInThisThread } from "./open-in-this-thread.js";
 import { clientVariables } from "./preload/client-variables.js";
+import { preloadedApplication } from "./preloaded-application.js";
 import { standbyBarrier } from "./standby-reads.js";
 
 export interface HostOptions {
@@ -50,11 +53,18 @@ export function hostApplicationNode(
 ): Promise<HostedNode> {
   const { config, definition, logger, warnings } = settings;
   const hosted = deferred<HostedNode>();
+  const localAdmin = new LocalAdmin(logger);
+  // The socket must be gone before the directory's lock is, or its removal could hit the next one.
+  const beforeUnlock = new Set<() => void>();
   const started: Promise<unknown> = openInThisThread(config, definition, {
     logger,
+    localAdmin,
+    beforeUnlock,
     async onCreated(node, machine) {
       for (const line of warnings) logger.log(...line);
-      hosted.resolve(await serve({ ...settings, ...options, node, machine, started }));
+      hosted.resolve(
+        await serve({ ...settings, ...options, node, machine, started, localAdmin, beforeUnlock }),
+      );
     },
   });
   started.catch(hosted.reject);
@@ -65,6 +75,8 @@ interface ServeDeps extends ApplicationSettings, HostOptions {
   readonly node: SqliteNode;
   readonly machine: SqliteMachine;
   readonly started: Promise<unknown>;
+  readonly localAdmin: LocalAdmin;
+  readonly beforeUnlock: Set<() => void>;
 }
 
 async function serve(deps: ServeDeps): Promise<HostedNode> {
@@ -81,16 +93,26 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
     env: clientVariables(location),
     serverDeps: (isInProcess) => service.serverDeps(isInProcess),
   });
+  if (!isSupervised)
+    reportApplication(
+      node.replicator,
+      preloadedApplication(clients, () => !machine.feed.isClosed),
+    );
   machine.recallReaders.add(() => {
     status?.revoke();
     clients.recall();
   });
-  // The socket must be gone before the directory's lock is, or its removal could hit the next one.
-  const disconnect = once(() => {
-    endpoint?.close();
+  const endClients = once(() => {
+    endpoint?.refuseClients();
     return clients.close();
   });
-  machine.feed.listeners.add(() => machine.feed.isClosed && void disconnect());
+  const disconnect = once(() => {
+    endpoint?.close();
+    return endClients();
+  });
+  deps.beforeUnlock.add(() => void disconnect());
+  // The feed also closes when the node fails. `nornicctl` must still reach it then.
+  machine.feed.listeners.add(() => machine.feed.isClosed && void endClients());
   node.replicator.onEvent((event) => {
     if (event.kind === "state" && event.state === "stopping") void disconnect();
   });
@@ -113,17 +135,19 @@ function readsOf({ config, node, sharesBarriers }: ServeDeps): {
 
 /** @returns undefined if the volume has no sockets. Without `run`, the node then serves one thread. */
 async function openEndpoint(
-  { config, logger, isSupervised }: ServeDeps,
+  { config, logger, isSupervised, localAdmin }: ServeDeps,
   onClient: (socket: Socket) => void,
-): Promise<{ readonly status: ReadStatus; close(): void } | undefined> {
+): Promise<{ readonly status: ReadStatus; refuseClients(): void; close(): void } | undefined> {
   const file = localSocket(config);
   const sockets = new Set<Socket>();
+  let servesClients = true;
   const onConnection = (socket: Socket): void => {
     sockets.add(socket);
     socket.on("error", () => {}).on("close", () => sockets.delete(socket));
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
-      if (first[0] !== 0) return onOtherConnection(socket);
+      if (first[0] !== 0) return void localAdmin.accept(socket);
+      if (!servesClients) return void socket.destroy();
       onClient(socket);
       socket.resume();
     });
@@ -140,9 +164,12 @@ async function openEndpoint(
     const close = (): void => {
       listener.close();
       for (const socket of sockets) socket.destroy();
+    };
+    const refuseClients = (): void => {
+      servesClients = false;
       status.close();
     };
-    return { status, close };
+    return { status, refuseClients, close };
   } catch (error) {
     opened?.close();
     if (isSupervised) throw error;
@@ -150,9 +177,4 @@ async function openEndpoint(
     logger.log("warn", "sqlite_socket_unavailable", text);
     return undefined;
   }
-}
-
-/** A connection that is not a driver's. It is paused, and its first bytes are unread. */
-function onOtherConnection(socket: Socket): void {
-  socket.destroy();
 }

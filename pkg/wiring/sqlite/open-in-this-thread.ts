@@ -1,4 +1,5 @@
 import { existsSync, statSync } from "node:fs";
+import type { RequestListener } from "node:http";
 import path from "node:path";
 import type { ExtendAdmin } from "../../admin/admin-listener.js";
 import type { Config } from "../../config/index.js";
@@ -12,13 +13,16 @@ import { serveReclaim } from "../../sqlite/reclaim.js";
 import type { SqliteHandle } from "../../sqlite/types.js";
 import { checkStateKind } from "../kinds/check-kind.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
+import type { LocalAdmin } from "../local-admin.js";
 import { openNode, withReplica } from "../open-node.js";
 import type { NodeArguments } from "../settings/config-sources.js";
 import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
+  readonly localAdmin?: LocalAdmin;
   /** Called before the node starts, which awaits its result. */
   readonly onCreated?: (node: SqliteNode, machine: SqliteMachine) => unknown;
+  readonly beforeUnlock?: Iterable<() => void>;
   readonly onStopped?: () => void;
 }
 
@@ -48,14 +52,16 @@ export async function openInThisThread(
       relayFunctions,
       reserveBytes: config.diskReserveBytes,
       onClosed() {
+        for (const release of options.beforeUnlock ?? []) release();
         unlock();
         options.onStopped?.();
       },
     });
     // The admin listener opens when the node starts.
     let transactions: Transactions;
+    let openLocalSql: () => Promise<RequestListener>;
     const extendAdmin: ExtendAdmin = async (metrics) =>
-      (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics);
+      (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics, openLocalSql);
     const all = { ...options, extendAdmin, kind: SQLITE_KIND, gatePort: machine.gatePort };
     return withReplica(system, config, machine, all, async ({ replicator }) => {
       const deps = {
@@ -71,6 +77,7 @@ export async function openInThisThread(
       };
       const node = await createNode(deps, config, options.metrics);
       transactions = new Transactions(node, system);
+      openLocalSql = async () => (await import("./local-sql.js")).serveLocalSql(node, deps, config);
       serveReclaim(node, machine, replicator);
       await options.onCreated?.(node, machine);
       await node.start();

@@ -90,7 +90,7 @@ export class ServingNode extends SqliteNode {
       heapMib: plan && Math.floor(plan.budgetBytes / 4 / 2 ** 20),
       resultRoom: () => server.resultRoom,
     });
-    this.#deps.machine.otherReaders = readers;
+    this.#deps.machine.otherReaders.add(readers);
     const server: HranaServer = new HranaServer({
       ...this.#deps,
       ...originPolicyOf(config),

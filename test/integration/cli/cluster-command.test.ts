@@ -12,6 +12,7 @@ import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
 import { untilOk } from "../../harness/readiness.js";
 import { until } from "../../harness/until.js";
 import { repeated, scaled } from "../../support/lane-sampling.js";
+import { run } from "../../support/nornicctl.js";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cluster-command-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -92,6 +93,10 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   cluster.child.kill("SIGINT");
   expect(await cluster.exited).toBe(0);
   expect(cluster.out()).toContain("all nodes are stopped");
+  expect(await run(["doctor", "--data-dir", folder])).toMatchObject({
+    exit: 2,
+    out: expect.stringContaining(`env $(cat ${folder}/n1.env)`),
+  });
 
   const again = await start(args);
   await until("a node leads", async () => / leader term /.test(again.out()));

@@ -48,12 +48,12 @@ async function assess(context: Context): Promise<Assessment> {
     };
   }
   // An application need not have an admin port, and this plan uses only its files.
-  const hasEndpoint = (options.endpoint ?? ownEndpoint(loaded.config)) !== undefined;
+  const hasEndpoint = (options.endpoint ?? (await ownEndpoint(loaded.config))) !== undefined;
   const undecided = hasEndpoint || options.lost ? undefined : planUndecided(directories);
   if (undecided !== undefined) return { plan: undecided, findings: [], hasData: true };
   const findings = await examineWithoutListener(context);
   if (findings !== undefined) return { plan: undefined, findings, hasData: true };
-  const client = new Client({ ...options, endpoint: endpointOf(context) }, io.env);
+  const client = new Client({ ...options, endpoint: await endpointOf(context) }, io.env);
   const { health, problems } = await examineNode(client);
   const { nodeId, stored } = peekIdentity(nodeFileSystem(), directories.replicationDir);
   const isLocal =
@@ -74,7 +74,7 @@ async function examineWithoutListener({
   if (config.admin !== undefined || namesListener(loaded, "http")) return undefined;
   const { replicationDir } = directoriesOf(loaded);
   // The graph's server listens at a default address.
-  const listening = await runningNodeId(ownEndpoint(config));
+  const listening = await runningNodeId(await ownEndpoint(config));
   if (listening === peekIdentity(nodeFileSystem(), replicationDir).nodeId) return undefined;
   const findings = (await requestProblems(replicationDir, systemTimers))?.map(toFinding);
   if (findings === undefined) return undefined;
@@ -102,9 +102,9 @@ async function otherNodeFindings({ options, loaded, io }: Context): Promise<read
 const NAME_ENDPOINT = "pass the node's own address with --endpoint, or stop the node";
 
 /** Ignores `NORNICDB_ENDPOINT`, which usually lists the whole cluster. */
-export function endpointOf({ options: { endpoint }, loaded: { config } }: Context): string {
+export async function endpointOf({ options: { endpoint }, loaded }: Context): Promise<string> {
   if (endpoint?.includes(",")) throw refusal("--endpoint lists several nodes", NAME_ENDPOINT);
-  const found = endpoint ?? ownEndpoint(config);
+  const found = endpoint ?? (await ownEndpoint(loaded.config));
   if (found !== undefined) return found;
   throw refusal(
     "the node is running, and its settings name no HTTP or admin port",

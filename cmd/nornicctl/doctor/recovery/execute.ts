@@ -16,7 +16,8 @@ export async function execute(
 ): Promise<readonly CommandResult[]> {
   const results: CommandResult[] = [];
   for (const step of steps) {
-    const result = await run([...step.args, ...flagsOf(context, step)]).catch((error: unknown) => {
+    const flags = await flagsOf(context, step);
+    const result = await run([...step.args, ...flags]).catch((error: unknown) => {
       const failure = toFailure(error);
       const position = `step ${results.length + 1} of ${steps.length}, ${commandLine(step)}`;
       throw failure.withMessage(`${position}: ${failure.message}`);
@@ -27,13 +28,13 @@ export async function execute(
   return results;
 }
 
-function flagsOf(context: Context, { via }: Step): readonly string[] {
+async function flagsOf(context: Context, { via }: Step): Promise<readonly string[]> {
   const { config, dataDir, token, caFile, tlsServerName } = context.options;
   const flags =
     via === "files"
       ? { config, "data-dir": dataDir }
       : {
-          endpoint: endpointOf(context),
+          endpoint: await endpointOf(context),
           token,
           "ca-file": caFile,
           "tls-server-name": tlsServerName,

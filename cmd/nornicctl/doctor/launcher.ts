@@ -1,0 +1,28 @@
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import type { LoadedConfig } from "../../../pkg/config/index.js";
+import { FILES, walDirectory } from "../../../pkg/data-dir/layout.js";
+import { directoriesOf } from "../settings.js";
+import type { Finding } from "./finding.js";
+
+/** The launcher keeps its nodes below `./data`, which a node of the default settings would use. */
+export function checkLauncher(loaded: LoadedConfig): Finding[] {
+  const directories = directoriesOf(loaded);
+  const { dataDir } = directories;
+  if (loaded.config.mode !== "standalone" || existsSync(walDirectory(directories))) return [];
+  const [file] = [dataDir, ...namesIn(dataDir).map((name) => join(dataDir, name))]
+    .flatMap((parent) => namesIn(parent).map((name) => join(parent, name)))
+    .filter((one) => one.endsWith(".env") && existsSync(join(one.slice(0, -4), FILES.lock)));
+  if (file === undefined) return [];
+  const detail = `${dataDir} holds the nodes of the launcher, and none was examined`;
+  const next = `examine each with its settings: env $(cat ${file}) npx nornicctl doctor`;
+  return [{ name: "launcher", status: "unknown", detail, next }];
+}
+
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(directory).sort();
+  } catch {
+    return [];
+  }
+}
