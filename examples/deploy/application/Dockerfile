@@ -1,4 +1,4 @@
-# An application that embeds a node. Build it in your project; see docs/operations/deploy.md.
+# A SQLite application under `run`. Build it in your project; see docs/operations/deploy.md.
 # Use the Node.js version that wrote package-lock.json, which selects the version of better-sqlite3.
 ARG NODE_VERSION=24
 
@@ -18,10 +18,11 @@ COPY --from=build --chown=10001:10001 /data /data
 ENV PATH=/app/node_modules/.bin:$PATH \
     NODE_ENV=production \
     PORT=8080 \
-    NORNICDB_DATA_DIR=/data \
-    NORNICDB_ADMIN_ADDR=127.0.0.1:7474
+    DATABASE_FILE=/data/app.db \
+    NORNICDB_SQLITE_FILE=/data/app.db \
+    NORNICDB_DATA_DIR=/data
 USER 10001:10001
 VOLUME /data
 EXPOSE 8080 7474 7688
-# Without npm or a shell, so that the program receives SIGTERM and its leader hands over.
-CMD ["node", "seats.mjs"]
+# Without npm or a shell, so that `run` receives SIGTERM and its leader hands over.
+CMD ["nornic-replication", "run", "--", "node", "app.mjs"]

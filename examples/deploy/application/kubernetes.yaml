@@ -1,12 +1,69 @@
-# Three instances of an application that embeds a node. See docs/operations/deploy.md for the secret.
+# Three members under `run`, of which one runs the application. See docs/operations/deploy.md for the secret.
 apiVersion: v1
 kind: Service
 metadata:
   name: app
 spec:
-  selector: {app: app}
+  selector: {app: app-proxy}
   ports:
     - {name: http, port: 8080}
+---
+# A member without an instance is ready too, or a rollout would never end. So the service cannot
+# select by readiness, and a proxy finds the member that serves.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: app-proxy
+data:
+  haproxy.cfg: |
+    resolvers dns
+      parse-resolv-conf
+    listen app
+      bind :8080
+      mode http
+      timeout connect 2s
+      timeout client 30s
+      timeout server 30s
+      timeout tunnel 1h
+      balance leastconn
+      option forwardfor
+      option http-server-close
+      option srvtcpka
+      srvtcpka-idle 1s
+      srvtcpka-intvl 1s
+      option redispatch 1
+      option httpchk GET /serving
+      default-server check inter 1s fastinter 250ms downinter 500ms fall 3 rise 1 resolvers dns init-addr none
+      server app-0 "app-0.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
+      server app-1 "app-1.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
+      server app-2 "app-2.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: app-proxy
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: app-proxy}
+  template:
+    metadata:
+      labels: {app: app-proxy}
+    spec:
+      automountServiceAccountToken: false
+      containers:
+        - name: haproxy
+          image: haproxy:lts
+          args: [-n, "4000", -f, /config/haproxy.cfg]
+          env:
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          readinessProbe:
+            tcpSocket: {port: 8080}
+          volumeMounts:
+            - {name: config, mountPath: /config, readOnly: true}
+      volumes:
+        - {name: config, configMap: {name: app-proxy}}
 ---
 # Headless service: gives each pod a stable DNS name, also before it is ready.
 apiVersion: v1
@@ -46,7 +103,8 @@ spec:
     metadata:
       labels: {app: app}
     spec:
-      terminationGracePeriodSeconds: 20
+      # 10 s for the application to stop, and 10 s for the node.
+      terminationGracePeriodSeconds: 30
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -72,9 +130,8 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # For nornicctl in the pod.
-            - name: NORNICDB_TOKEN
-              valueFrom: {secretKeyRef: {name: app-nornic, key: operator-token}}
+            # Needed only by defineStateMachine: change it with the image.
+            # - {name: NORNICDB_CLUSTER_RELEASE_ID, value: "app:1"}
             # The node rereads both files when the secret changes.
             - {name: NORNICDB_AUTH_TOKENS_FILE, value: /secrets/tokens}
             - {name: NORNICDB_CLUSTER_SECRET_FILE, value: /secrets/secret}
@@ -94,13 +151,14 @@ spec:
               port: admin
             periodSeconds: 2
             failureThreshold: 300
+          # Also fails while the application's event loop is blocked.
           livenessProbe:
             httpGet:
               path: /livez
               port: admin
             timeoutSeconds: 5
             failureThreshold: 6
-          # A node with a full disk still serves reads; a node that is catching up gets no traffic.
+          # A rollout waits until the member has caught up, and any instance on it listens on PORT.
           readinessProbe:
             httpGet:
               path: "/readyz?exclude=disk"
