@@ -1,4 +1,3 @@
-import type { Socket } from "node:net";
 import { byteBudget, once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import type { Receipt, ReplicatorClient } from "../replication/index.js";
@@ -38,7 +37,7 @@ export interface AdminListener {
   readonly metrics: Metrics;
   observeWrite(write: Promise<Receipt>): Promise<Receipt>;
   /** Serves a connection to the socket in the data directory, which the caller closes. */
-  acceptLocal(socket: Socket): Promise<void>;
+  acceptLocal(socket: Parameters<HttpServer["accept"]>[0]): Promise<void>;
   /** Call when the replicator has started. */
   onStarted(): void;
   /** Reads and validates the tokens and the certificate. The returned function applies them. */

@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import { Worker } from "node:worker_threads";
+import { MessagePort } from "node:worker_threads";
 import { createClient } from "@libsql/client";
 import Libsql from "libsql";
 import { expect, it, vi } from "vitest";
@@ -21,7 +21,7 @@ const transactions = {
 async function messagesOf(work: () => Promise<unknown>): Promise<number> {
   const counts: number[] = [];
   while (counts.length < 20) {
-    const posted = vi.spyOn(Worker.prototype, "postMessage");
+    const posted = vi.spyOn(MessagePort.prototype, "postMessage");
     await work()
       .then(() => counts.push(posted.mock.calls.length))
       .finally(() => posted.mockRestore());
