@@ -53,7 +53,8 @@ async function deploy(mode: string, settings = {}) {
   const ports = await Promise.all(machines.map((_, at) => lab.forward(at, 7474)));
   const isHealthy = async (port: number): Promise<boolean> => {
     const health = await (await fetch(`http://127.0.0.1:${port}/health`)).json();
-    return health.replication.problems.every(({ severity }) => severity === "warning");
+    // A node that is still recovering its log responds with an error.
+    return health.replication?.problems.every(({ severity }) => severity === "warning") === true;
   };
   /** Waits until the deployment survives a failure, and returns the active machine. */
   const settled = async (): Promise<Machine> => {
