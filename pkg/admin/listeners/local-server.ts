@@ -10,7 +10,7 @@ type LocalServerDeps = Required<
 
 /**
  * Creates the server for the socket in the data directory. It asks for no credentials, because
- * whoever may open that socket may also change the node's files.
+ * a user who can open that socket can also change the node's files.
  */
 export function createLocalServer(
   { service, logger, metricsText, httpOf }: LocalServerDeps,

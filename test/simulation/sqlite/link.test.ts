@@ -140,7 +140,7 @@ async function simulate(
 }
 
 it.each(["standalone", "raft", "ha_standby"] as const)(
-  "DL-1 in %s, a write takes effect once, and as the client is told, wherever its node dies",
+  "DL-1 in %s, a write takes effect once, and as reported to the client, wherever its node dies",
   async (mode) => {
     const seen = new Set<string>();
     const seeds = runsOf(32);
