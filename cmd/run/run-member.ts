@@ -89,7 +89,7 @@ function supervise(
             clock: systemClock,
             timers: systemTimers,
             isLeader: () => node.replicator.isLeader(),
-            progress: () => node.writeProgress,
+            progress: () => progressOf(node),
           });
         }
         supervisor.start();
@@ -102,6 +102,14 @@ function supervise(
         resolve(EXIT.internal);
     });
   });
+}
+
+/** The setup itself writes, so only the schema shows whether the database is new. */
+async function progressOf(node: HostedNode["node"]): Promise<number> {
+  const read = node.query("SELECT 1 FROM sqlite_schema LIMIT 1", [], { level: "ONE" });
+  // A read that fails, as during a snapshot's installation, only prolongs a bounded wait.
+  const tables = await read.catch(() => []);
+  return tables.length === 0 ? 0 : (await node.replicator.health()).appliedIndex;
 }
 
 function checkSinglePrimary({ mode, ha }: Config): void {

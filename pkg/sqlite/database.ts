@@ -213,12 +213,6 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return this.#setup.adoption.beforeOpen(mayCreate);
   }
 
-  /** Grows with each applied write; 0 until the first. */
-  get writeProgress(): number {
-    const { machine } = this.#deps;
-    return machine.format().isEmpty ? 0 : machine.getWALPosition().index;
-  }
-
   /** Whether a read at the default level needs no barrier now. */
   get readsLocally(): boolean {
     return this.#isLocal({});

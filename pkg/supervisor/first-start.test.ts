@@ -11,7 +11,7 @@ it.each([
   ["a follower with data starts at once", [0, 500, 1_000], NEVER, 0],
   ["a follower waits for a pause in the first writes", [2_000, 2_500, 3_200], NEVER, 4_200],
   ["a follower that is elected starts", [], 1_500, 1_500],
-  ["a leader that writes nothing does not hold up a follower", [], NEVER, 10_000],
+  ["a leader that writes nothing does not hold up a follower", [], NEVER, 30_000],
   ["nor does a leader that keeps writing", everyHalfSecond, NEVER, 30_000],
 ])("RN-7 %s", async (_title, writesAtMs, leadsAtMs, expectedMs) => {
   vi.useFakeTimers({ now: 0 });
@@ -19,7 +19,7 @@ it.each([
     clock: { monotonicMs: () => Date.now() } as never,
     timers: { after: (ms, run) => void setTimeout(run, ms) } as never,
     isLeader: () => Date.now() >= leadsAtMs,
-    progress: () => writesAtMs.filter((atMs) => atMs <= Date.now()).length,
+    progress: async () => writesAtMs.filter((atMs) => atMs <= Date.now()).length,
   }).then(() => Date.now());
   await vi.runAllTimersAsync();
   expect(await started).toBe(expectedMs);

@@ -3,8 +3,8 @@ import { SUPERVISOR_LIMITS } from "./limits.js";
 
 export interface FirstStartDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   isLeader(): boolean;
-  /** Grows with each applied write; 0 until the first. */
-  progress(): number;
+  /** Grows with each applied write; 0 while the database has no table. */
+  progress(): Promise<number>;
 }
 
 /**
@@ -13,15 +13,16 @@ export interface FirstStartDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
  */
 export async function awaitFirstStart(deps: FirstStartDeps): Promise<void> {
   const { clock, timers } = deps;
-  const { pollMs, firstWriteMs, quietMs, waitMsMax } = SUPERVISOR_LIMITS.firstStart;
-  if (deps.progress() > 0) return;
-  const startMs = clock.monotonicMs();
+  const { pollMs, quietMs, waitMsMax } = SUPERVISOR_LIMITS.firstStart;
+  if (deps.isLeader() || (await deps.progress()) > 0) return;
+  const deadlineMs = clock.monotonicMs() + waitMsMax;
   let seen = 0;
-  let dueMs = startMs + firstWriteMs;
+  let dueMs = deadlineMs;
   while (!deps.isLeader() && clock.monotonicMs() < dueMs) {
     await delay(timers, pollMs);
-    if (deps.progress() === seen) continue;
-    seen = deps.progress();
-    dueMs = Math.min(clock.monotonicMs() + quietMs, startMs + waitMsMax);
+    const progress = await deps.progress();
+    if (progress === seen) continue;
+    seen = progress;
+    dueMs = Math.min(clock.monotonicMs() + quietMs, deadlineMs);
   }
 }

@@ -14,6 +14,6 @@ export const SUPERVISOR_LIMITS = {
   /** The pause after a member's request for the leadership. It doubles with each request. */
   takeoverMsMin: 2_000,
   takeoverMsMax: 300_000,
-  /** How long a follower waits for the leader's first write, for a pause in its writes, and in all. */
-  firstStart: { firstWriteMs: 10_000, quietMs: 1_000, waitMsMax: 30_000, pollMs: 100 },
+  /** How long a follower waits for a pause in the leader's first writes. */
+  firstStart: { quietMs: 1_000, waitMsMax: 30_000, pollMs: 100 },
 };

@@ -64,6 +64,8 @@ it.for(Array.from({ length: repeated(1, 10) }, (_, at) => at + 1))(
     const command = ["sh", "-c", `${KNEX} migrate:latest && node app.js`];
     for (const machine of machines) machine.run(command, ["--instances", "all"]);
     for (const { current } of machines) await current.prints("listening");
+    // RN-7: no command has lost a race for Knex's own tables.
+    for (const { current } of machines) expect(current.err).not.toContain("knex_migrations");
     const visit = async (port: number) => (await fetch(`http://127.0.0.1:${port}`)).json();
     for (const [at, port] of ports.entries()) expect(await visit(port)).toEqual({ id: at + 1 });
 
