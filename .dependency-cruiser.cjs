@@ -116,10 +116,10 @@ module.exports = {
       name: "only-storage-opens-sqlite",
       severity: "error",
       comment:
-        "Data goes through storage/sqlite or sqlite/connection; kernel-lock and trim-allocator open no data.",
+        "Data goes through storage/sqlite or sqlite/connection; kernel-lock and trim-allocator open no data, and the example is an ordinary application.",
       from: {
         pathNot:
-          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|test/)",
+          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|examples/deploy/application/|test/)",
       },
       to: { path: "node_modules/better-sqlite3" },
     },

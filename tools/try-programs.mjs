@@ -37,10 +37,10 @@ await db.execute("REPLACE INTO people VALUES (?)", ["Ada"]);
 console.log(JSON.stringify(await db.query("SELECT name FROM people")));
 await db.close();
 `;
-/** An application that knows nothing of this package. Its file stays empty if it is replicated. */
+/** An application that knows nothing of this package. Its path holds a guard file if it is replicated. */
 const UNMODIFIED = `const db = new Database("app.db");
 db.exec("CREATE TABLE IF NOT EXISTS people (name UNIQUE); REPLACE INTO people VALUES ('Ada')");
-console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.statSync("app.db").size);
+console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.readFileSync("app.db", "utf8").includes("nornicctl sqlite"));
 `;
 const PRELOADED = {
   "preloaded.mjs": `import fs from "node:fs";\nimport Database from "better-sqlite3";\n${UNMODIFIED}`,
@@ -160,7 +160,7 @@ export async function tryPrograms(root, inFolder) {
     NORNICDB_DATA_DIR: "preloaded",
   };
   for (const [file, text] of Object.entries(PRELOADED))
-    assert.equal(outputOf(file, text, { ...inFolder, env }), "Ada 0\n");
+    assert.equal(outputOf(file, text, { ...inFolder, env }), "Ada true\n");
   link(root, "pino", inFolder.cwd);
   writeFileSync(path.join(inFolder.cwd, "watched.mjs"), WATCHED);
   const child = spawn("node", ["--watch", "--no-warnings", "watched.mjs"], {

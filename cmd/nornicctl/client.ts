@@ -10,7 +10,13 @@ import {
 import { isTransientCode } from "../../pkg/replication/errors.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
-import { DEFAULT_ENDPOINT, type Endpoint, parseEndpoints, SOCKET_SCHEME } from "./endpoint.js";
+import {
+  DEFAULT_ENDPOINT,
+  type Endpoint,
+  type LocalOptions,
+  parseEndpoints,
+  SOCKET_SCHEME,
+} from "./endpoint.js";
 import { Failure } from "./failure.js";
 import { type RequestOptions, requestAt } from "./http-request.js";
 import { printable } from "./printable.js";
@@ -30,11 +36,7 @@ export type Json = { readonly [name: string]: unknown };
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export interface ClientOptions {
-  readonly config?: string | undefined;
-  readonly dataDir?: string | undefined;
-  /** The command was given `dataDir` only to find the socket, so no address may replace it. */
-  readonly usesOnlySocket?: boolean | undefined;
+export interface ClientOptions extends LocalOptions {
   readonly endpoint?: string | undefined;
   readonly token?: string | undefined;
   /** PEM file with the CA certificates that verify an https endpoint. */

@@ -6,6 +6,14 @@ export const DEFAULT_ENDPOINT = `http://127.0.0.1:${DEFAULT_PORT}`;
 export const SOCKET_SCHEME = "unix:";
 const ENDPOINTS_MAX = 64;
 
+/** The options that locate this machine's node. */
+export interface LocalOptions {
+  readonly config?: string | undefined;
+  readonly dataDir?: string | undefined;
+  /** The command was given `dataDir` only to find the socket, so no address may replace it. */
+  readonly usesOnlySocket?: boolean | undefined;
+}
+
 export interface Endpoint {
   /** As shown, and as `--endpoint` accepts it. */
   readonly name: string;

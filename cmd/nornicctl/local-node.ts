@@ -6,8 +6,7 @@ import { type Config, ConfigError } from "../../pkg/config/index.js";
 import { FILES, localSocket } from "../../pkg/data-dir/layout.js";
 import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
 import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.js";
-import type { ClientOptions } from "./client.js";
-import { DEFAULT_PORT, SOCKET_SCHEME } from "./endpoint.js";
+import { DEFAULT_PORT, type LocalOptions, SOCKET_SCHEME } from "./endpoint.js";
 import type { Io } from "./io.js";
 
 const endpointOf = (config: Config): string => SOCKET_SCHEME + resolve(localSocket(config));
@@ -21,7 +20,7 @@ export async function socketEndpoint(config: Config): Promise<string | undefined
 
 /** @returns undefined if the command should use `NORNICDB_ENDPOINT` or the default address */
 export async function localEndpoint(
-  { config: file, dataDir, usesOnlySocket }: ClientOptions,
+  { config: file, dataDir, usesOnlySocket }: LocalOptions,
   env: Io["env"],
 ): Promise<string | undefined> {
   let config: Config;
