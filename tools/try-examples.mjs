@@ -120,8 +120,9 @@ export async function tryExamples(root, inFolder) {
   await trySection(root, firstScreen, "", inFolder);
 
   const [introduction, ...sections] = sectionsOf("examples/README.md");
+  // The deployment guide describes deploy/, and its test runs the programs there.
   const programs = readdirSync(installed("examples"), { recursive: true })
-    .filter((file) => /\.(ts|mjs)$/.test(file))
+    .filter((file) => /\.(ts|mjs)$/.test(file) && !file.startsWith("deploy"))
     .map((file) => path.dirname(file));
   const titles = sections.map((section) => section.split("\n")[0]);
   assert.deepEqual(new Set(titles), new Set(programs), "each example needs a section");
