@@ -51,6 +51,9 @@ it.each([
   ).toEqual(original);
 
   expect(await app.run(env, ["app.cjs"])).toMatchObject(failsWith(/SQLITE_NOTADB/));
+  expect(await app.run({ NORNICDB_SQLITE_FILE: undefined })).toMatchObject(
+    failsWith(/NORNICDB_SQLITE_FILE is not set/),
+  );
   const mistyped = { NORNICDB_DATA_DIR: "other", NORNICDB_SQLITE_FILE: "typo.db" };
   expect(await app.run(mistyped)).toMatchObject(failsWith(/SQLITE_NOTADB/));
   expect(await print({ NORNICDB_DATA_DIR: "lost" })).toMatchObject(

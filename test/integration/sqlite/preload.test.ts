@@ -4,7 +4,7 @@ import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
@@ -66,6 +66,11 @@ it("warns if the file is never opened, and opens no file without the setting", a
     exit: 0,
     err: expect.stringMatching(/not opened typo.db.*has opened .*app.db/),
   });
+});
+
+it("gives no warning in this package's own commands, which NODE_OPTIONS also reaches", async () => {
+  const { exit, err } = await project({}).run({}, [...PRELOAD, NORNICCTL, "--version"]);
+  expect({ exit, err }).toEqual({ exit: 0, err: "" });
 });
 
 it("AF-2 adopts no file that cannot become a guard file", async () => {
