@@ -40,5 +40,8 @@ writeFileSync(path.join(copy, "package.json"), manifest.replaceAll("dist/", ""))
 setFlagsFromString("--no-lazy");
 for (const name of readdirSync(lib))
   if (name.endsWith(".js") && name !== UNCHANGED) precompile(name);
+// The preload loads its drivers with `require`, which a precompiled module does not support.
+const preload = path.join(lib, "register.js");
+if (existsSync(preload)) writeFileSync(preload, 'import "../../lib/register.js";\n');
 // This file is copied last, so it marks a complete copy.
 cpSync(new URL("./loader.mjs", import.meta.url), path.join(lib, "loader.mjs"));
