@@ -4,7 +4,7 @@ import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
+import { ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
@@ -69,7 +69,8 @@ it("warns if the file is never opened, and opens no file without the setting", a
 });
 
 it("gives no warning in this package's own commands, which NODE_OPTIONS also reaches", async () => {
-  const { exit, err } = await project({}).run({}, [...PRELOAD, NORNICCTL, "--version"]);
+  const nornicctl = path.join(ROOT, "dist/cmd/nornicctl/main.js");
+  const { exit, err } = await project({}).run({}, [...PRELOAD, nornicctl, "--version"]);
   expect({ exit, err }).toEqual({ exit: 0, err: "" });
 });
 
