@@ -96,7 +96,7 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   if (!isSupervised)
     reportApplication(
       node.replicator,
-      preloadedApplication(clients, () => !machine.feed.isClosed),
+      preloadedApplication(clients, () => !machine.feed.isClosed, definition.isTrial === true),
     );
   machine.recallReaders.add(() => {
     status?.revoke();

@@ -9,14 +9,16 @@ const PORT_POLL_MS = 250;
 /**
  * The status of an application that has started its node itself, without `run`.
  * @param isOpen - whether the node still runs
+ * @param isTrial - the launcher sets `PORT` for every program, also one that does not listen
  */
 export function preloadedApplication(
   clients: LocalClients,
   isOpen: () => boolean,
+  isTrial: boolean,
 ): () => ApplicationStatus {
   // Some frameworks also accept the path of a socket in PORT.
   const port = Number(process.env.PORT);
-  let awaitsPort = Number.isInteger(port) && port > 0 && port < 2 ** 16;
+  let awaitsPort = !isTrial && Number.isInteger(port) && port > 0 && port < 2 ** 16;
   const watchPort = async (): Promise<void> => {
     while (isOpen() && !(await isListening(port))) await delay(systemTimers, PORT_POLL_MS);
     awaitsPort = false;
