@@ -1,5 +1,6 @@
 import { expect } from "vitest";
 import type { HaStandbyReplicator } from "../../../pkg/api/index.js";
+import { untilReplicating } from "../../harness/readiness.js";
 import { run } from "../../support/nornicctl.js";
 import type { Cluster } from "../harness/cluster.js";
 import type { Guarantee, Setup } from "../harness/guarantee.js";
@@ -60,8 +61,10 @@ async function supersede(cluster: Cluster, write: (leader: TestNode) => Promise<
   for (const node of old.filter((one) => one !== former))
     for (const { id } of await pairOf(node).listSalvage()) await pairOf(node).discardSalvage(id);
   // The voters return to the first region, as the harness expects.
-  if (cluster.layout === "primary_region")
-    await expect.poll(() => former.admin("region", "promote")).toBeDefined();
+  if (cluster.layout === "primary_region") {
+    await untilReplicating(primary.handle.replicator);
+    await former.admin("region", "promote");
+  }
   await cluster.start();
   const files = await pairOf(former).listSalvage();
   expect(files).toMatchObject([{ pending: true }]);
