@@ -1,7 +1,5 @@
-import { afterEach, expect, it, vi } from "vitest";
+import { expect, it } from "vitest";
 import { awaitFirstStart } from "./first-start.js";
-
-afterEach(() => void vi.useRealTimers());
 
 const NEVER = Number.POSITIVE_INFINITY;
 const everyHalfSecond = Array.from({ length: 100 }, (_, at) => 500 * (at + 1));
@@ -14,13 +12,17 @@ it.each([
   ["a leader that writes nothing does not hold up a follower", [], NEVER, 30_000],
   ["nor does a leader that keeps writing", everyHalfSecond, NEVER, 30_000],
 ])("RN-7 %s", async (_title, writesAtMs, leadsAtMs, expectedMs) => {
-  vi.useFakeTimers({ now: 0 });
-  const started = awaitFirstStart({
-    clock: { monotonicMs: () => Date.now() } as never,
-    timers: { after: (ms, run) => void setTimeout(run, ms) } as never,
-    isLeader: () => Date.now() >= leadsAtMs,
-    progress: async () => writesAtMs.filter((atMs) => atMs <= Date.now()).length,
-  }).then(() => Date.now());
-  await vi.runAllTimersAsync();
-  expect(await started).toBe(expectedMs);
+  let nowMs = 0;
+  const after = (delayMs: number, run: () => void) => {
+    nowMs += delayMs;
+    queueMicrotask(run);
+    return () => {};
+  };
+  await awaitFirstStart({
+    clock: { monotonicMs: () => nowMs } as never,
+    timers: { after } as never,
+    isLeader: () => nowMs >= leadsAtMs,
+    progress: async () => writesAtMs.filter((atMs) => atMs <= nowMs).length,
+  });
+  expect(nowMs).toBe(expectedMs);
 });
