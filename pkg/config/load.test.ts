@@ -55,6 +55,7 @@ const EXAMPLES: Record<string, { good: [string, string]; bad: string[] }> = {
     good: ["10.0.0.0/8,::1", "10.0.0.1"],
     bad: ["proxy", "10.0.0.0/33", "10.0.0.0/8/8", "::/129"],
   },
+  "list of path": { good: ["a.db,users/*", "/c"], bad: ["a,\u0000", "~/a.db"] },
   "list of text": { good: ["a,b", "c"], bad: ["a,\u0000"] },
   secret: { good: ["0123456789abcdef", "fedcba9876543210"], bad: ["x".repeat(5000)] },
   key: { good: ["a".repeat(32), "b".repeat(44)], bad: ["password", "x".repeat(5000)] },
