@@ -13,6 +13,16 @@ const CLUSTER = {
   NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:7688",
 };
 
+const pairWith = (timingsMs: Record<string, number>) => ({
+  ...CLUSTER,
+  NORNICDB_CLUSTER_MODE: "ha_standby",
+  NORNICDB_CLUSTER_HA_ROLE: "primary",
+  NORNICDB_CLUSTER_HA_PEER_ADDR: "b:7688",
+  ...Object.fromEntries(
+    Object.entries(timingsMs).map(([name, ms]) => [`NORNICDB_CLUSTER_HA_${name}`, `${ms}ms`]),
+  ),
+});
+
 function problemsOf(options: LoadOptions): readonly Problem[] {
   try {
     loadConfig(options);
@@ -213,14 +223,31 @@ describe("loadConfig", () => {
     const text = sentences({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "100ms" });
     expect(text).toContain("must be longer than NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT");
     expect(text).toContain("NORNICDB_CLUSTER_RAFT_LEADER_LEASE_TIMEOUT: must not be longer");
-    const pair = sentences({
-      ...CLUSTER,
-      NORNICDB_CLUSTER_MODE: "ha_standby",
-      NORNICDB_CLUSTER_HA_ROLE: "primary",
-      NORNICDB_CLUSTER_HA_PEER_ADDR: "b:7688",
-      NORNICDB_CLUSTER_HA_LEASE_TTL: "2s",
-    });
+    const pair = sentences(pairWith({ HEARTBEAT_MS: 1_000, LEASE_TTL: 2_000 }));
     expect(pair).toContain("NORNICDB_CLUSTER_HA_LEASE_TTL: must be at least three times");
+  });
+
+  it.each([
+    [{ FAILOVER_TIMEOUT: 2_000 }, [1_000, 3_000, 2_000]],
+    [{ FAILOVER_TIMEOUT: 1_000 }, [200, 3_000, 1_000]],
+    [{ LEASE_TTL: 2_000 }, [400, 2_000, 5_000]],
+    [{ CONTACT_TIMEOUT: 30 }, [10, 3_000, 5_000]],
+    [{ CONTACT_TIMEOUT: 8_000 }, [1_000, 3_000, 8_000]],
+    [{ HEARTBEAT_MS: 200 }, [200, 3_000, 5_000]],
+    [{ HEARTBEAT_MS: 2_000 }, [2_000, 6_000, 5_000]],
+    [{ HEARTBEAT_MS: 5_000 }, [5_000, 15_000, 25_000]],
+  ])("CF-6 a pair with %o has the heartbeat, lease and failover timeout %o", (given, expected) => {
+    const { ha } = loadConfig({ env: pairWith(given) }).config;
+    expect([ha.heartbeatMs, ha.leaseTtlMs, ha.failoverTimeoutMs]).toEqual(expected);
+  });
+
+  it("CF-6 a timing that is not set never stops the start of a pair", () => {
+    const durations = [100, 999, 1_000, 2_999, 3_000, 5_000, 5_001, 20_000];
+    for (const name of ["HEARTBEAT_MS", "CONTACT_TIMEOUT", "FAILOVER_TIMEOUT", "LEASE_TTL"])
+      for (const ms of durations) expect(sentences(pairWith({ [name]: ms })), name).toBe("");
+    for (const FAILOVER_TIMEOUT of durations)
+      for (const LEASE_TTL of durations)
+        expect(sentences(pairWith({ FAILOVER_TIMEOUT, LEASE_TTL }))).toBe("");
   });
 
   it("rejects duplicate peers and the own address, and warns about an even number of voters (FC-158)", () => {

@@ -470,7 +470,10 @@ export const SETTINGS = {
     duration({ minMs: 10, maxMs: MINUTE, bare: "ms" }),
     "1000",
     "Interval between heartbeats.",
-    { ...HA, defaultNote: "250 with an arbiter and no other timing set, else 1000" },
+    {
+      ...HA,
+      defaultNote: "250 with an arbiter and no other timing set, else 1000 or a value that fits",
+    },
   ),
   "cluster.ha.contact_timeout": optional(
     duration({ minMs: 30, maxMs: 10 * MINUTE }),
@@ -481,7 +484,7 @@ export const SETTINGS = {
     duration({ minMs: 100, maxMs: 10 * MINUTE }),
     "3s",
     "Time without contact after which the primary is considered failed.",
-    { ...HA, defaultNote: "3s with no other timing set, else 5s" },
+    { ...HA, defaultNote: "3s with no other timing set, else 5s or a value that fits" },
   ),
   "cluster.ha.auto_failover": setting(
     bool,
@@ -538,7 +541,10 @@ export const SETTINGS = {
     duration({ minMs: 100, maxMs: MINUTE }),
     "3s",
     "Duration of the primary's lease. After it expires, the primary keeps writing only while it has in-sync standbys and all of them respond.",
-    { ...HA, defaultNote: "1.2s with an arbiter and no other timing set, else 3s" },
+    {
+      ...HA,
+      defaultNote: "1.2s with an arbiter and no other timing set, else 3s or a value that fits",
+    },
   ),
   "cluster.ha.partition_policy": setting(
     choice("consistency", "availability"),

@@ -12,7 +12,7 @@ export function tunedDefaults(
   // Without an arbiter, a shorter lease would only make the primary refuse writes sooner.
   const hasArbiter = values["cluster.ha.arbiter"] !== "peer";
   const defaults: Partial<Values> = {
-    ...(hasPairTiming && { "cluster.ha.failover_timeout": 5_000 }),
+    ...(hasPairTiming && fittingPairTimings(values, isSet)),
     ...(!hasPairTiming && hasArbiter && SHORT_PAIR_LEASE),
     ...(RAFT_TIMINGS.some(isSet) && { "cluster.raft.leader_lease_timeout": 500 }),
     ...(isSet("cluster.raft.election_timeout") && { "cluster.raft.early_election": false }),
@@ -22,6 +22,43 @@ export function tunedDefaults(
   const timings = unlessSet(defaults);
   return { ...timings, ...unlessSet(pairCommitTimeout({ ...values, ...timings })) };
 }
+
+/** A default that the rules would refuse beside the given timings is derived from them instead. */
+function fittingPairTimings(
+  values: Values,
+  isSet: (setting: SettingName) => boolean,
+): Partial<Values> {
+  const givenMs = (setting: SettingName): number =>
+    (isSet(setting) ? (values[setting] as number | null) : null) ?? Infinity;
+  const failoverMs = givenMs("cluster.ha.failover_timeout");
+  const shortestMs = Math.min(
+    givenMs("cluster.ha.contact_timeout"),
+    givenMs("cluster.ha.lease_ttl"),
+  );
+  let heartbeatMs = values["cluster.ha.heartbeat_ms"];
+  const isTooSlow = failoverMs <= heartbeatMs || shortestMs < HEARTBEATS_MIN * heartbeatMs;
+  if (isTooSlow && !isSet("cluster.ha.heartbeat_ms")) {
+    const fittingMs = Math.floor(Math.min(failoverMs, shortestMs) / HEARTBEATS);
+    heartbeatMs = Math.max(HEARTBEAT_MS_MIN, fittingMs);
+  }
+  const leaseMs = Math.max(values["cluster.ha.lease_ttl"], HEARTBEATS_MIN * heartbeatMs);
+  return {
+    "cluster.ha.heartbeat_ms": heartbeatMs,
+    "cluster.ha.lease_ttl": Math.min(leaseMs, LEASE_MS_MAX),
+    "cluster.ha.failover_timeout": Math.max(
+      heartbeatMs < FAILOVER_MS ? FAILOVER_MS : HEARTBEATS * heartbeatMs,
+      values["cluster.ha.contact_timeout"] ?? 0,
+    ),
+  };
+}
+
+const FAILOVER_MS = 5_000;
+/** The heartbeats in a timeout, if one of the two is derived from the other. */
+const HEARTBEATS = 5;
+/** The heartbeats that the rules require in the lease and in the contact timeout. */
+const HEARTBEATS_MIN = 3;
+const HEARTBEAT_MS_MIN = 10;
+const LEASE_MS_MAX = 60_000;
 
 /** A write waits for a failed standby or primary for one failover timeout, and must outlast that. */
 function pairCommitTimeout(values: Values): Partial<Values> {

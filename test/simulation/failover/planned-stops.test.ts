@@ -112,8 +112,11 @@ it.each([
   { HA_FAILOVER_TIMEOUT: "5s" },
   { HA_FAILOVER_TIMEOUT: "12s" },
   { HA_FAILOVER_TIMEOUT: "2s" },
+  { HA_FAILOVER_TIMEOUT: "1s" },
   { HA_HEARTBEAT_MS: "200" },
+  { HA_HEARTBEAT_MS: "2000" },
   { HA_LEASE_TTL: "4s" },
+  { HA_LEASE_TTL: "1s" },
   { HA_CONTACT_TIMEOUT: "3s" },
   { HA_FAILOVER_TIMEOUT: "5s", HA_ARBITER: "peer", HA_PARTITION_POLICY: "availability" },
 ])("HA-7 a killed standby fails no write: %o", async (settings) => {
