@@ -27,6 +27,7 @@ export const SHORT_CHAOS = {
   pgbench: { ROUNDS: 2 },
   "planted-bugs": { only: "read sets are not validated" },
   "power-loss": { CUTS: 2 },
+  "primary-region": { only: "takes over in a second|one disk of three" },
   "raft-leader-kill": { ROUNDS: 3, only: "default timings|SIGTERM" },
   "raft-partition": { only: "the leader alone|finally" },
   "raft-pause": { PAUSES: 5 },
