@@ -23,7 +23,6 @@ import { realTime } from "../harness/real-time.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
 
-const PAGE = "docs/operations/standby.md";
 const SECRET = "the secret of all pairs";
 const SERVES = "nornicd --witness";
 
@@ -32,11 +31,16 @@ const [A, B] = ["a", "b"].map((name) => parseNodeId(name) as NodeId) as [NodeId,
 /** Maps addresses and paths on the page to those of this test. */
 const substitutions = new Map<string, string>();
 const closing: (() => unknown)[] = [];
-const page = new Runbook(PAGE, {
-  cwd: folder,
-  sections: (title) => title === "The arbiter",
-  shells: () => [{ substitutions }],
-});
+const pages = ["docs/operations/standby.md", "docs/reference/pair.md"].map(
+  (file) =>
+    new Runbook(file, {
+      cwd: folder,
+      sections: (title) => ["The arbiter", "Arbiters"].includes(title),
+      shells: () => [{ substitutions }],
+    }),
+);
+const settings = pages.flatMap((page) => page.of("yaml"));
+const steps = (filter: (step: CodeBlock) => boolean) => pages.flatMap((page) => page.steps(filter));
 
 const here = (script: string) =>
   [...substitutions].reduce((now, [shown, real]) => now.replaceAll(shown, real), script);
@@ -49,7 +53,7 @@ beforeAll(async () => {
   substitutions.set("/etc/nornic/secret", path.join(folder, "secret"));
   installPrograms(path.join(folder, "bin"));
   writeFileSync(path.join(folder, "secret"), SECRET);
-  const [witness] = page.of("yaml");
+  const [witness] = settings;
   writeFileSync(path.join(folder, "witness.yaml"), here((witness as CodeBlock).text));
 });
 afterAll(async () => {
@@ -60,7 +64,7 @@ afterAll(async () => {
 /** Starts the witness in the background; runs any other command to completion. */
 async function follow(step: CodeBlock): Promise<void> {
   if (!step.text.startsWith(SERVES)) {
-    await page.follow(step);
+    await pages.find(({ blocks }) => blocks.includes(step))!.follow(step);
     return;
   }
   const env = { ...process.env, PATH: `${folder}/bin:${process.env.PATH}` };
@@ -73,8 +77,8 @@ const forEtcd = ({ text: script }: CodeBlock) => script.includes("2379");
 
 /** Acquires the first lease as a pair would, with both nodes in sync. */
 async function takeLease(kind: "witness" | "etcd", address: string, transport: Transport) {
-  const settings = { kind, clusterId: "orders", addresses: [address], leaseTtlMs: 6_000 };
-  const arbiter = openArbiter(settings, {
+  const options = { kind, clusterId: "orders", addresses: [address], leaseTtlMs: 6_000 };
+  const arbiter = openArbiter(options, {
     transport,
     http: nodeHttpClient(),
     timers: systemTimers,
@@ -99,15 +103,15 @@ function transportOf(): Transport {
   });
 }
 
-describe(PAGE, () => {
+describe("the sections on arbiters", () => {
   it("every YAML example is a valid configuration", () => {
-    expect(page.of("yaml")).toHaveLength(2);
-    for (const block of page.of("yaml")) {
+    expect(settings).toHaveLength(2);
+    for (const block of settings) {
       expect(() => loadConfig({ file: { path: "n.yaml", text: block.text } })).not.toThrow();
     }
   });
 
-  it.each(page.steps((step) => !forEtcd(step)))(
+  it.each(steps((step) => !forEtcd(step)))(
     "the commands at line %i print the output shown",
     requires("curl"),
     async (_line, step) => {
@@ -130,7 +134,7 @@ describe(PAGE, () => {
       await takeLease("etcd", etcd.addresses[0] as string, transport);
     });
 
-    it.each(page.steps(forEtcd))("the commands at line %i print the output shown", (_line, step) =>
+    it.each(steps(forEtcd))("the commands at line %i print the output shown", (_line, step) =>
       follow(step),
     );
   });

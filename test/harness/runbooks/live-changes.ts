@@ -17,7 +17,7 @@ import { Machines } from "./machines.js";
 import type { CodeBlock } from "./markdown.js";
 import { Runbook, type Shell } from "./runbook.js";
 
-const PAGE = "docs/operations/security.md";
+const PAGE = "docs/reference/security.md";
 /** Its commands that pause and resume failover also run under load. */
 const STANDBY_PAGE = "docs/operations/standby.md";
 const NO_AUTHORITY: Authority = { cert: "", key: "" };
@@ -181,8 +181,6 @@ export class LiveChanges {
     this.#kind = kind;
     this.#page = new Runbook(PAGE, {
       cwd: this.#folder,
-      // Enabling TLS needs a restart: see cluster-docs.test.ts.
-      sections: (title) => title !== "Enable TLS between nodes",
       attemptsMax: 100,
       shells: (step) => this.#shells(step),
     });

@@ -314,7 +314,9 @@ it.each(Object.entries(INCIDENTS))("NC-56 doctor resolves: %s", async (_, stage)
   await (await stage()).converge();
 });
 
-it("stages every incident of the recovery page", () => {
-  const page = readFileSync(path.join(ROOT, "docs/operations/incidents.md"), "utf8");
-  expect(page.match(/(?<=^### ).*/gm)).toEqual(Object.keys(INCIDENTS));
+it("stages every incident of the recovery pages", () => {
+  const titles = ["operations/incidents.md", "reference/recovery-cases.md"].flatMap((page) =>
+    readFileSync(path.join(ROOT, "docs", page), "utf8").match(/(?<=^### ).*/gm),
+  );
+  expect(titles.toSorted()).toEqual(Object.keys(INCIDENTS).toSorted());
 });

@@ -143,8 +143,8 @@ describe("examples/monitoring", () => {
       expect(shown.join()).toContain(name);
   });
 
-  it("the monitoring page documents every alert", () => {
-    const page = readFileSync(path.join(ROOT, "docs/operations/monitoring.md"), "utf8");
+  it("the reference documents every alert", () => {
+    const page = readFileSync(path.join(ROOT, "docs/reference/alerts.md"), "utf8");
     const told = [...page.matchAll(/^\| `(Nornic\w+)` \|/gm)].map(([, name]) => name);
     expect(told).toEqual(alerts.map(({ alert }) => alert));
   });
