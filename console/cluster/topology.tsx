@@ -21,6 +21,12 @@ const REGION_STATES: Readonly<Record<string, readonly [Tone, string]>> = {
   given_up: ["plain", "given up"],
 };
 
+/** The leader names a follower's state after its phase of replication, even if it is down. */
+function memberState({ state, healthy }: Member): string {
+  if (state !== "probe" && state !== "replicate") return state;
+  return healthy ? "replicating" : "not responding";
+}
+
 function lagText(entries: number | null, ms: number | null): string {
   if (entries === null) return "lag unknown";
   if (entries === 0) return "no lag";
@@ -74,7 +80,7 @@ interface MemberProps extends ClusterProps {
 
 function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }: MemberProps) {
   const { api, identity } = useSession();
-  const { id, role, state, healthy, match_index: stored } = member;
+  const { id, role, healthy, match_index: stored } = member;
   const health = diagnostics?.[id]?.health;
   const isLeader = id === status.leader?.id;
   const term = isLeader ? status.term : health?.term;
@@ -102,7 +108,7 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }
       </header>
       <Facts
         facts={[
-          ["State", health?.state ?? state],
+          ["State", health?.state ?? memberState(member)],
           ["Term", term === undefined ? "–" : number(term)],
           ["Log index", stored === null ? "–" : number(stored)],
         ]}

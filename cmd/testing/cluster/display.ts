@@ -21,7 +21,8 @@ export class Display {
     for (const node of nodes) {
       const { id, health, exit } = node;
       if (isStarting && exit === undefined && !isReady(node)) continue;
-      const line = `${id} ${health?.role ?? "-"} term ${health?.term ?? "-"} ${stateOf(node)}`;
+      const role = health?.role === undefined ? "" : ` ${health.role} term ${health.term}`;
+      const line = `${id}${role} ${stateOf(node)}`;
       if (line !== this.#shown.get(id)) this.print(line);
       this.#shown.set(id, line);
     }

@@ -10,10 +10,8 @@ import { DEFAULT_PRIMARY_REGION, type Plan } from "./plan.js";
 import { Supervisor } from "./supervisor.js";
 
 const REFRESH_MS = 1_000;
-/** A program whose node has not responded after this many refreshes gets a hint. */
-const HINT_REFRESHES = 15;
 /** For this many refreshes, a node that is not ready counts as starting normally. */
-const QUIET_REFRESHES = 5;
+const QUIET_REFRESHES = 15;
 /** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
 const DUPLICATE_SIGNAL_MS = 1_000;
 const PROGRAM_HINT = process.env.NORNICDB_SQLITE_FILE
@@ -88,7 +86,7 @@ async function watch(supervisor: Supervisor, display: Display, stop: AbortSignal
         throw new Error(
           `${id} exited before it was listening (${exit}); see its output above, and note that ${PROGRAM_HINT}`,
         );
-      if (refresh === HINT_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
+      if (refresh === QUIET_REFRESHES) display.print(`${id} has no node yet; ${PROGRAM_HINT}`);
     }
     const [first] = nodes;
     if (first?.health?.role !== undefined && !hasResponded) {

@@ -78,9 +78,7 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   const driver = neo4j.driver(`neo4j://${door}`);
   await driver.executeQuery("CREATE (:Kept {number: 1})");
   process.kill(pidOf(leader, cluster.out()), "SIGKILL");
-  await until("it is told", async () =>
-    cluster.out().includes(`${leader} - term - down (SIGKILL)`),
-  );
+  await until("it is told", async () => cluster.out().includes(`${leader} down (SIGKILL)`));
   const left = nodes.filter(({ id }) => id !== leader);
   await until("a successor leads", async () =>
     new RegExp(`^(?!${leader})n\\d leader term`, "m").test(cluster.out()),

@@ -588,6 +588,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       const elected = await cluster.leader();
       await sees(region(page, "Leader"), elected);
       await sees(page, "2 of 3 healthy");
+      await sees(page.getByLabel(`Member ${target}`), /^(not responding|unreachable)$/);
       await sees(region(page, "Timeline"), new RegExp(`${elected} became leader .*${target}`));
 
       await cluster.kill(first);
