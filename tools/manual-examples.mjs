@@ -15,7 +15,7 @@ const FENCED_BLOCK = /^ *```(\w*)\n(.*?)^ *```/gms;
 /** The generated reference marks its signatures, which are not programs, as `typescript`. */
 const GENERATED = "docs/reference/api/";
 
-/** The README says that its JavaScript programs are valid TypeScript too. */
+/** The README's JavaScript must be valid TypeScript too. */
 const isTypeScript = (page, language) =>
   language === "ts" ||
   (language === "typescript" && !page.startsWith(GENERATED)) ||

@@ -1,4 +1,4 @@
-// Runs the commands of examples/README.md and of the README's first screen against an installation.
+// Runs the commands of examples/README.md and of the README's failover against an installation.
 //
 // In a section, the last `sh` block must print the `text` block, in which `…` matches anything. An
 // earlier `sh` block is a server, which runs until then. Only the ports are changed, and
@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,7 +15,7 @@ import { freePorts } from "../dist/lib/own-launcher.js";
 import { link } from "./try-programs.mjs";
 
 const PACKAGE = "node_modules/nornic-replication";
-const PORTS = [8080, 8081, 8082, 7474, 7475, 7476, 7687, 7697, 7688, 7689, 7690];
+const PORTS = [8080, 7474, 7475, 7476, 7687, 7697, 7688, 7689, 7690];
 const LAUNCHER = "nornic-replication cluster";
 /** What a server prints when it is ready, if it opens its ports before that. */
 const READY_LINES = [
@@ -37,7 +37,7 @@ function withExplicitPorts(command) {
     return `export NORNICDB_HTTP_ADDR=127.0.0.1:7474 NORNICDB_BOLT_ADDR=127.0.0.1:7687\n${command}`;
   const flags = command.includes("multi_region")
     ? "--bolt-port 7687,7697 --http-port 7474,7475 --cluster-port 7688,7689"
-    : "--port 8080,8081,8082 --http-port 7474,7475,7476 --cluster-port 7688,7689,7690";
+    : "--http-port 7474,7475,7476 --cluster-port 7688,7689,7690";
   return command.replace(LAUNCHER, `$& ${flags}`);
 }
 
@@ -89,7 +89,7 @@ async function trySection(root, markdown, prelude, inFolder) {
     (prelude + commands)
       .replace(/\b\d{4}\b/g, (port) => free[PORTS.indexOf(Number(port))] ?? port)
       .replace(/^npm install (.*)$/gm, (_, names) => {
-        if (!names.includes("git+"))
+        if (!names.endsWith(".tgz"))
           for (const name of names.split(" ")) link(root, name, inFolder.cwd);
         return "";
       });
@@ -115,9 +115,8 @@ export async function tryExamples(root, inFolder) {
   const installed = (file) => path.join(inFolder.cwd, PACKAGE, file);
   const sectionsOf = (page) => readFileSync(installed(page), "utf8").split(/^## /m);
 
-  const [firstScreen] = sectionsOf("README.md");
-  writeFileSync(path.join(inFolder.cwd, "app.mjs"), blocksOf(firstScreen, "js")[0]);
-  await trySection(root, firstScreen, "", inFolder);
+  const failover = sectionsOf("README.md").find((text) => text.startsWith("Try a failover"));
+  await trySection(root, failover, "", inFolder);
 
   const [introduction, ...sections] = sectionsOf("examples/README.md");
   // The deployment guide describes deploy/, and its test runs the programs there.

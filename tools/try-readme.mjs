@@ -1,5 +1,5 @@
-// Runs the programs of the README against an installation. Each function takes the checkout, and
-// the `cwd` and `env` of the installation.
+// Runs the first program of each entry point against an installation. Each function takes the
+// checkout, and the `cwd` and `env` of the installation.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -7,6 +7,7 @@ import { LocalCluster, loopbackAddresses } from "../dist/lib/own-launcher.js";
 import { frontEndNode, survivesLeaderKill } from "./try-front-end.mjs";
 import { link, outputOf } from "./try-programs.mjs";
 
+const PAGES = ["README.md", "docs/reference/library.md", "docs/database/README.md"];
 const IDS = ["a", "b", "c"];
 const BOLT_ADDRESS = "127.0.0.1:7687";
 const FIND = '"MATCH (p:Person {name: $name}) RETURN p.name AS name", { name }';
@@ -36,14 +37,12 @@ const PROGRAMS = {
 };
 
 function readPrograms(root) {
-  const readme = readFileSync(path.join(root, "README.md"), "utf8");
-  // try-examples.mjs runs the program of the first screen.
-  const sections = readme.slice(readme.indexOf("\n## "));
-  const blocks = [...sections.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, text]) => text);
+  const pages = PAGES.map((page) => readFileSync(path.join(root, page), "utf8")).join("");
+  const blocks = [...pages.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, text]) => text);
   const texts = blocks.filter((text) => /^import /m.test(text));
   const known = Object.keys(PROGRAMS);
   const calls = texts.map((text) => known.find((call) => text.includes(`${call}(`)));
-  assert.deepEqual(new Set(calls), new Set(known), "PROGRAMS must list the README's programs");
+  assert.deepEqual(new Set(calls), new Set(known), "PROGRAMS must list the programs of PAGES");
   return texts.map((text, at) => ({ text, call: calls[at], ...PROGRAMS[calls[at]] }));
 }
 

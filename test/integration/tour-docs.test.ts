@@ -57,8 +57,10 @@ describe("docs/database/getting-started.md", () => {
   });
 });
 
-describe("the README", () => {
-  const examples = codeBlocks(readFileSync(path.join(ROOT, "README.md"), "utf8"));
+describe("the first program of each entry point", () => {
+  const examples = ["README.md", "docs/reference/library.md", "docs/database/README.md"].flatMap(
+    (page) => codeBlocks(readFileSync(path.join(ROOT, page), "utf8")),
+  );
 
   async function runExample(call: string, prepare = (text: string) => text): Promise<string> {
     const { text } = examples.find((one) => one.text.includes(call)) as CodeBlock;
@@ -72,21 +74,21 @@ describe("the README", () => {
     }
   }
 
-  it("its driver example runs unchanged", async () => {
+  it("the driver example runs unchanged", async () => {
     const line = /Bolt at bolt:\/\/127\.0\.0\.1:(\d+)/;
     const port = await until("the log names it", async () => line.exec(server.log())?.at(1));
     expect(await runExample("neo4j.driver(", (text) => text.replace("7687", port))).toBe("Ada");
   });
 
-  it("its library example runs unchanged, in plain JavaScript", async () => {
+  it("the graph example runs unchanged, in plain JavaScript", async () => {
     expect(await runExample("openGraph(")).toBe("[ { name: 'Ada' } ]");
   });
 
-  it("its state machine runs unchanged", async () => {
+  it("the state machine runs unchanged", async () => {
     expect(await runExample("openStateMachine(")).toBe("[ 'Ada' ]");
   });
 
-  it("its Replicator example runs unchanged", async () => {
+  it("the Replicator example runs unchanged", async () => {
     expect(await runExample("openReplicator(")).toBe("Ada");
   });
 });

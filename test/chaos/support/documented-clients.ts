@@ -63,9 +63,12 @@ const PROGRAMS: Record<string, { open: string; write: string; mayRepeat?: true; 
     open: `import neo4j from "neo4j-driver"; ${block("const driver")}`,
     write: `await run(${CREATE}, { name });`,
   },
-  "neo4j-driver as in the README": {
-    open: printed("README.md", /^import neo4j.*?neo4j\.driver.*?;/ms),
-    write: printed("README.md", /await driver\.executeQuery.*?;/s).replace('"Ada"', "name"),
+  "neo4j-driver with its defaults": {
+    open: printed("docs/database/README.md", /^import neo4j.*?neo4j\.driver.*?;/ms),
+    write: printed("docs/database/README.md", /await driver\.executeQuery.*?;/s).replace(
+      '"Ada"',
+      "name",
+    ),
     mayRepeat: true,
   },
   fetch: http("fetch"),
