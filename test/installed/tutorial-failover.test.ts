@@ -6,8 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "@libsql/client/http";
 import { describe, expect, it } from "vitest";
 import { testDirectory } from "../harness/access.js";
-import { inTerminal, POLLS_MAX, saveFiles } from "../harness/runbooks/project.js";
+import { inTerminal, POLLS_MAX } from "../harness/runbooks/project.js";
 import { until } from "../harness/until.js";
+import { GRAPH_PROGRAM, SEATS_PROGRAM } from "./programs.js";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const PORTS = [8080, 8081, 8082];
@@ -33,10 +34,21 @@ const execute = (url: string, sql: string, ...args: string[]) =>
   createClient({ url }).execute(sql, args);
 
 const PROGRAMS = [
-  { file: "app.mjs", write: post, read: (url, key) => request(`${url}/${key}`) },
-  { file: "seats.mjs", write: post, read: async (url, key) => JSON.parse(await request(url))[key] },
+  {
+    file: "graph.mjs",
+    text: GRAPH_PROGRAM,
+    write: post,
+    read: (url, key) => request(`${url}/${key}`),
+  },
+  {
+    file: "seats.mjs",
+    text: SEATS_PROGRAM,
+    write: post,
+    read: async (url, key) => JSON.parse(await request(url))[key],
+  },
   {
     file: "libsql.mjs",
+    text: SQLITE_PROGRAM,
     write: (url, key) => execute(url, "INSERT INTO t VALUES (?, ?)", key, `value of ${key}`),
     read: async (url, key) =>
       (await execute(url, "SELECT group_concat(v) FROM t WHERE k = ?", key)).rows[0][0],
@@ -46,9 +58,8 @@ const PROGRAMS = [
 describe.each(["node", "node --watch"])("on three nodes under %s", (node) => {
   it.each(PROGRAMS)(
     "$file loses no write when its leader is killed",
-    async ({ file, write, read }) => {
-      saveFiles("docs/tutorial.md", cwd);
-      writeFileSync(path.join(cwd, "libsql.mjs"), SQLITE_PROGRAM);
+    async ({ file, text, write, read }) => {
+      writeFileSync(path.join(cwd, file), text);
       const dataDir = `--data-dir ${testDirectory()}`;
       const cluster = (args: string) => inTerminal(cwd, `npx nornic-replication cluster ${args}`);
       const launcher = cluster(`${dataDir} -- ${node} ${file}`);

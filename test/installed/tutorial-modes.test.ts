@@ -4,7 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { testDirectory } from "../harness/access.js";
-import { inTerminal, saveFiles } from "../harness/runbooks/project.js";
+import { inTerminal } from "../harness/runbooks/project.js";
+import { SEATS_PROGRAM } from "./programs.js";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const NODES = { standalone: 1, ha_standby: 2, raft: 3, multi_region: 2 };
@@ -38,7 +39,7 @@ async function request(port: number, seat = "", owner?: string): Promise<unknown
 
 describe.each(PROGRAMS)("%s", (program) => {
   it.each(Object.entries(NODES))("runs unchanged in %s", async (mode, count) => {
-    saveFiles("docs/tutorial.md", cwd);
+    writeFileSync(path.join(cwd, "seats.mjs"), SEATS_PROGRAM);
     writeFileSync(path.join(cwd, "plain.mjs"), PLAIN_PROGRAM);
     const dataDir = testDirectory();
     const options = `--mode ${mode} --data-dir ${dataDir}`;

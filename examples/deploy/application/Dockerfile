@@ -17,6 +17,7 @@ COPY --from=build /app /app
 COPY --from=build --chown=10001:10001 /data /data
 ENV PATH=/app/node_modules/.bin:$PATH \
     NODE_ENV=production \
+    HOST=0.0.0.0 \
     PORT=8080 \
     DATABASE_FILE=/data/app.db \
     NORNICDB_SQLITE_FILE=/data/app.db \

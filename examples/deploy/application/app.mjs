@@ -22,5 +22,5 @@ const server = createServer(async (request, response) => {
   response.writeHead(status, { "content-type": "application/json" });
   response.end(`${JSON.stringify(body)}\n`);
 });
-server.listen(process.env.PORT ?? 8080, process.env.HOST);
+server.listen(process.env.PORT ?? 8080, process.env.HOST ?? "127.0.0.1");
 process.once("SIGTERM", () => server.close(() => db.close()));

@@ -57,7 +57,7 @@ export class Runbook {
   readonly text: string;
   readonly blocks: readonly CodeBlock[];
   readonly #options: RunbookOptions;
-  /** The `export` lines of earlier steps, which apply to the rest of the page. */
+  /** The `export` and `unset` lines of earlier steps, which apply to the rest of the page. */
   #exports = "";
 
   constructor(page: string, options: RunbookOptions) {
@@ -113,7 +113,9 @@ export class Runbook {
         await pause(RETRY_MS);
       }
     }
-    this.#exports += (step.text.match(/^export .+$/gm) ?? []).map((line) => `${line}\n`).join("");
+    this.#exports += (step.text.match(/^(export|unset) .+$/gm) ?? [])
+      .map((line) => `${line}\n`)
+      .join("");
     return output;
   }
 
