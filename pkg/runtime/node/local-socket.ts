@@ -1,8 +1,9 @@
 /** Unix domain sockets at a path of any length. */
 
-import { chmodSync, closeSync, mkdirSync, openSync, rmSync } from "node:fs";
+import { chmodSync, closeSync, mkdirSync, openSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import path from "node:path";
+import { removeSpecialFile } from "./remove-special-file.js";
 import { systemError } from "./system-error.js";
 
 /** The limit of `sun_path` on macOS. Node.js truncates a longer path without an error. */
@@ -19,7 +20,7 @@ export async function listenLocal(
   onConnection: (socket: Socket) => void,
 ): Promise<LocalListener> {
   mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-  rmSync(file, { force: true });
+  removeSpecialFile(file);
   const address = addressOf(file);
   const server = createServer(onConnection);
   const close = (): void => {
