@@ -27,6 +27,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   transfer: () => import("./transfer.js"),
   sqlite: () => import("./sqlite.js"),
   "sqlite-drivers": () => import("./sqlite-drivers.js"),
+  transactions: () => import("./transactions.js"),
   reads: () => import("./reads.js"),
   "libsql-writes": () => import("./libsql-writes.js"),
   page: () => import("./page.js"),

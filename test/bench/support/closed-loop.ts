@@ -9,7 +9,7 @@ export interface Measured {
 
 /** The duration of one measurement. */
 export const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
+export const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 const WARM_UP_MS = 700;
 
 /** Runs `inFlight` callers with one operation in flight each. An error aborts the measurement. */

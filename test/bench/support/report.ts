@@ -85,6 +85,7 @@ export function printTable(
 
 const SAVED_VARIABLES = [
   "BENCH_COLD",
+  "BENCH_DELAY_MS",
   "BENCH_ROUNDS",
   "BENCH_SECONDS",
   "BENCH_PEOPLE",

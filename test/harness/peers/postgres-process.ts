@@ -33,9 +33,39 @@ export class PostgresProcess {
     private readonly exited: Promise<unknown>,
   ) {}
 
-  static async start({ isDurable = false } = {}): Promise<PostgresProcess> {
+  static start({ isDurable = false } = {}): Promise<PostgresProcess> {
+    const init = ["-U", "postgres", "-A", "trust", "--no-sync", "--no-locale"];
+    return PostgresProcess.#start("initdb", init, isDurable);
+  }
+
+  /** From then on, a commit waits until the standby has synced it. */
+  async addSynchronousStandby(): Promise<PostgresProcess> {
+    const connection = ["-h", "127.0.0.1", "-p", String(this.port), "-U", "postgres"];
+    const copy = [...connection, "--write-recovery-conf", "--checkpoint=fast"];
+    const standby = await PostgresProcess.#start("pg_basebackup", copy, true);
+    const commands = [
+      "ALTER SYSTEM SET synchronous_standby_names = '*'",
+      "SELECT pg_reload_conf()",
+    ];
+    const args = [...connection, ...commands.flatMap((one) => ["-c", one])];
+    await promisify(execFile)(postgresProgram("psql"), args);
+    return standby;
+  }
+
+  /** @param program - fills the data directory */
+  static async #start(
+    program: string,
+    args: readonly string[],
+    isDurable: boolean,
+  ): Promise<PostgresProcess> {
     const folder = mkdtempSync(path.join(tmpdir(), "postgres-"));
     try {
+      const user = unprivilegedUser();
+      if (user !== undefined) chownSync(folder, user.uid, user.gid);
+      await promisify(execFile)(postgresProgram(program), ["-D", folder, ...args], {
+        ...user,
+        cwd: folder,
+      });
       return await PostgresProcess.#startIn(folder, isDurable);
     } catch (error) {
       rmSync(folder, { recursive: true, force: true });
@@ -44,11 +74,7 @@ export class PostgresProcess {
   }
 
   static async #startIn(folder: string, isDurable: boolean): Promise<PostgresProcess> {
-    const user = unprivilegedUser();
-    if (user !== undefined) chownSync(folder, user.uid, user.gid);
-    const options = { ...user, cwd: folder };
-    const init = ["-D", folder, "-U", "postgres", "-A", "trust", "--no-sync", "--no-locale"];
-    await promisify(execFile)(postgresProgram("initdb"), init, options);
+    const options = { ...unprivilegedUser(), cwd: folder };
     const [port] = (await freePorts(1)) as [number];
     const settings = [
       "listen_addresses=127.0.0.1",
@@ -65,7 +91,7 @@ export class PostgresProcess {
       let log = "";
       const onData = (chunk: string) => {
         log += chunk;
-        if (!log.includes("ready to accept connections")) return;
+        if (!/ready to accept (read-only )?connections/.test(log)) return;
         child.stderr.off("data", onData).resume();
         resolve();
       };
