@@ -65,6 +65,10 @@ export const sqliteFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): strin
 export const localSocket = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, FILES.local, "node.sock");
 
+/** The named pipes through which that node's clients send statements. */
+export const pipeDirectory = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, FILES.local, "pipes");
+
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, FILES.wal);
 

@@ -1,7 +1,8 @@
 /**
  * The format of log entries. The data of a command is a random seed, the caller's time zone in one
  * byte, the sender's SQLite version in three, and the body as JSON. A chunk of an adopted or imported
- * file follows after a newline.
+ * file follows after a newline. So does the transcript in the commit of a follower, until the leader
+ * has executed it.
  */
 
 import { crc32 } from "node:zlib";

@@ -39,6 +39,7 @@ import { Sender } from "./sender.js";
 import { ReplicatedConnection } from "./session/connection.js";
 import type { ConnectionDeps, WithReaders } from "./session/deps.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "./session/interactive.js";
+import { LocalWriter } from "./session/local-writer.js";
 import { OuterWrites } from "./session/outer-writes.js";
 import type { Readers } from "./session/readers.js";
 import type {
@@ -106,6 +107,12 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       ...deps,
       sender: this.#sender,
       feed: machine.feed,
+      localWriter: new LocalWriter({
+        ...deps,
+        calls: machine.writerCalls,
+        statements: machine.statements,
+        position: () => machine.getWALPosition(),
+      }),
       applyingMs: () => machine.applyingMs,
       withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
       beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),

@@ -9,6 +9,7 @@ import { type PackedEntries, packEntries, unpackEntries } from "../state-machine
 import { packResults } from "../state-machine/packed-results.js";
 import { sendProgress, serveCalls } from "../threads/thread-calls.js";
 import type { BlockingPort } from "./blocking-port.js";
+import { pipeHandlers } from "./drivers/pipe/pipe-server.js";
 import type { BeginRequest, StatementRequest } from "./gate/protocol.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { Slice } from "./scan/checksums.js";
@@ -16,6 +17,7 @@ import { copySource, identifySource } from "./scan/copy-source.js";
 import { dryRun, recordBaseline } from "./scan/dry-run.js";
 import { Scanner } from "./scan/scanner.js";
 import { callbacksOver } from "./writer/callbacks.js";
+import { localHandlers } from "./writer/local-transactions.js";
 import { Writer } from "./writer/writer.js";
 
 export interface WriterSetup {
@@ -34,7 +36,11 @@ export function writerHandlers(port: MessagePort) {
     reportedMs = nowMs;
     sendProgress(port);
   };
+  const local = localHandlers(() => writer);
   return {
+    ...local,
+    ...pipeHandlers(local.localStatement),
+    statementCounter: () => writer.statements.memory,
     open: async ({ node, ...setup }: WriterSetup, blocking: BlockingPort, gate: MessagePort) => {
       const callbacks = callbacksOver(blocking);
       const { logger } = callbacks;
@@ -73,7 +79,11 @@ export function gateHandlers(writer: Writer) {
       })),
     begin: (request: BeginRequest) => writer.speculate((one) => one.begin(request)),
     statement: (request: StatementRequest) => writer.speculate((one) => one.statement(request)),
-    discard: () => writer.discard(),
+    /** LT-2: a local transaction of the next holder may have overtaken this call. */
+    discard(transaction: string | undefined): void {
+      if ((writer.localId ?? transaction) === transaction) writer.discard();
+    },
+    statementCounter: () => writer.statements.memory,
   };
 }
 

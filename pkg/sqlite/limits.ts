@@ -68,6 +68,11 @@ export const SQLITE_LIMITS = {
   /** The same for a node whose connection has closed, as it does when its process dies. */
   disconnectedMs: 250,
   keepaliveMs: 500,
+  /** How often a transaction that runs on its own node reports that it is not idle. */
+  activityMs: 100,
+  /** How long a lock's holder waits for its own node, and how long later ones then do not. */
+  catchUpMs: 250,
+  laggingMs: 1_000,
   /** The rolled-back transactions whose cause the gate remembers. */
   lossesKept: 100,
   /** How long a write from a transaction's callback, but not through `tx`, waits for an idle one. */

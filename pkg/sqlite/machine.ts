@@ -37,6 +37,7 @@ import { Reader } from "./reader.js";
 import { Scans } from "./scan/scans.js";
 import { ReplicaSnapshots } from "./scan/snapshots.js";
 import { ReaderPool } from "./session/reader-pool.js";
+import { StatementCounter } from "./statement-counter.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
 import type { TransactionFunctions } from "./transactions.js";
 import { WalSpace } from "./wal-space.js";
@@ -62,6 +63,8 @@ export class SqliteMachine implements StateMachine {
   readonly feed: CommandFeed;
   /** Connects the write gate to the writer thread. */
   readonly gatePort: MessagePort;
+  /** The writer's side of `LocalWriter`. */
+  readonly statements: StatementCounter;
   /** Readers in other processes, which must close the file before it is replaced or closed. */
   readonly otherReaders = new Set<{ closeAll(): Promise<void> }>();
   /** Each ends the queries of the application's other threads or processes. */
@@ -101,9 +104,10 @@ export class SqliteMachine implements StateMachine {
     writer: Thread<"writer">,
     port: BlockingPort,
     status: WriterStatus,
-    gatePort: MessagePort,
+    { gatePort, statements }: Pick<SqliteMachine, "gatePort" | "statements">,
   ) {
     this.gatePort = gatePort;
+    this.statements = statements;
     this.#readers = new ReaderPool(deps.file);
     this.file = deps.file;
     this.content = new Scans({ ...deps, replacing: () => this.replacing });
@@ -142,7 +146,8 @@ export class SqliteMachine implements StateMachine {
         [{ file, newestVersion, node }, other, gate.port2],
         [other.port, gate.port2],
       );
-      return new SqliteMachine(deps, writer, own, status, gate.port1);
+      const statements = new StatementCounter(await writer.calls.call("statementCounter", []));
+      return new SqliteMachine(deps, writer, own, status, { gatePort: gate.port1, statements });
     } catch (error) {
       await writer.stop();
       throw error;
@@ -157,6 +162,10 @@ export class SqliteMachine implements StateMachine {
     if (node === undefined || node.isStandalone || Object.keys(functions).length === 0) return;
     const files = new OutcomeFiles(nodeFileSystem(), node.replicationDir);
     this.#peers = new PeerOutcomes(deps, files, () => this.getWALPosition());
+  }
+
+  get writerCalls(): Thread<"writer">["calls"] {
+    return this.#writer.calls;
   }
 
   /** The free disk space below which the node refuses writes. */

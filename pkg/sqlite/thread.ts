@@ -31,6 +31,8 @@ export function startSqliteThread<Role extends keyof Roles>(
     workerData: { role, port },
     transferList: [port],
     resourceLimits: THREAD_LIMITS,
+    // A socket closes the descriptor of its pipe. Node.js would close that number again at the exit.
+    trackUnmanagedFds: role !== "writer",
   });
   const calls = connectCalls<Roles[Role]>(port1);
   const exited = new Promise((resolve) => worker.once("exit", resolve));

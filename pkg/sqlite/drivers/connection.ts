@@ -13,6 +13,7 @@ import { DRIVER_LIMITS } from "./limits.js";
 import { LocalReader } from "./local-reader.js";
 import type { DriverNode, NodeOf } from "./node.js";
 import { OwnFunctions, onlyInLocalReads } from "./own-functions.js";
+import { DirectStatements } from "./pipe/direct-statements.js";
 import { isConditional, type Plan } from "./plan.js";
 import {
   call,
@@ -60,6 +61,7 @@ export class DriverConnection {
   isDefensive = false;
   readonly #handle: number;
   readonly #isReadOnly: boolean;
+  readonly #direct: DirectStatements;
   /** Writes, and statements that the leader has compiled, until this handle may change the schema. */
   readonly #compiled = new StatementCache<Compiled>();
   /** What the open transaction has changed, and the local reader therefore lacks. */
@@ -67,12 +69,15 @@ export class DriverConnection {
   /** The schema was read under the write lock, so that no other connection can change it. */
   #hasLockedSchema = false;
   #confirmedUntilMs = 0;
+  /** `DriverNode.activity` at the last response. While it is unchanged, `state` is still true. */
+  #activity = Number.NaN;
 
   private constructor(node: DriverNode, nodeOf: NodeOf, handle: number, isReadOnly: boolean) {
     this.#isReadOnly = isReadOnly;
     this.nodeOf = nodeOf;
     this.node = node;
     this.reader = new LocalReader(node.file);
+    this.#direct = new DirectStatements(this.reader);
     this.#handle = handle;
     dropped.register(this, [node, this.reader, handle], this);
   }
@@ -139,12 +144,16 @@ export class DriverConnection {
       this.thenLeave(() => this.reader.prepare(plan.sql).run());
       return convert(NO_RESULT);
     }
+    if (plan.endsTransaction && this.reader.isPinned && this.state.isYieldable) {
+      this.#endRead();
+      return convert(NO_RESULT);
+    }
     const read = plan.localSql === undefined ? undefined : local;
     if (read !== undefined && !this.isInTransaction) {
       yield* this.node.file.enter(ticket);
       return this.thenLeave(read);
     }
-    // BEGIN IMMEDIATE reads on the leader, where a long query does not count as idle time.
+    // BEGIN IMMEDIATE reads on the writer, where a long query does not count as idle time.
     const mayReadLocally = read !== undefined && !hasWritingCall(plan.sql);
     const prefersLocal = mayReadLocally && (this.state.isYieldable || this.reader.isPinned);
     if (prefersLocal && (yield* this.#enterUnderLock())) return this.thenLeave(read);
@@ -177,11 +186,17 @@ export class DriverConnection {
 
   *#send(plan: Plan, values: readonly SqlParam[], rowsMax?: number): Steps<ConnectionResult> {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
+    const text = sql === plan.sql ? this.#direct.textOf(plan) : undefined;
+    const pipe = text === undefined ? undefined : yield* this.node.pipe();
+    const direct = pipe && this.#direct.run(pipe, text as string, params, rowsMax);
+    if (direct !== undefined) return direct;
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
     if (plan.kind === "ddl" || plan.kind === "control") this.#compiled.clear();
     this.reader.unpin();
-    const response = yield* call("execute", this.#handle, sql, params, ownTimeZone(), rowsMax);
+    const progress = this.#direct.takeProgress();
+    const zone = ownTimeZone();
+    const response = yield* call("execute", this.#handle, sql, params, zone, rowsMax, progress);
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
     const result = this.#accept(response);
@@ -190,7 +205,9 @@ export class DriverConnection {
   }
 
   #accept(response: SessionResponse): ConnectionResult {
-    this.reader.state = response.state;
+    const { counters } = this.#direct;
+    this.#activity = this.node.activity;
+    this.reader.state = counters ? { ...response.state, ...counters } : response.state;
     if (response.state.transaction === "failed") this.reader.unpin();
     if (response.state.transaction !== "locked") {
       // Even a failed write, or a read on the leader, may have seen data that this node lacks.
@@ -210,11 +227,16 @@ export class DriverConnection {
   *#enterUnderLock(): Steps<boolean> {
     const { reader, node } = this;
     if (!reader.isPinned && this.state.lockIndex === undefined) return false;
-    if (!reader.isPinned || systemClock.monotonicMs() >= this.#confirmedUntilMs) {
-      this.#accept(yield* call("confirm", this.#handle));
-      this.#confirmedUntilMs = systemClock.monotonicMs() + DRIVER_LIMITS.activityMs;
+    const nowMs = systemClock.monotonicMs();
+    const isDue = !reader.isPinned || nowMs >= this.#confirmedUntilMs;
+    if (isDue) this.#confirmedUntilMs = nowMs + DRIVER_LIMITS.activityMs;
+    if (!reader.isPinned && node.file.isBlocking && this.#activity === node.activity) {
+      yield* node.file.enterAtLeader();
+      node.markRead(this.#handle);
+    } else {
+      if (isDue) this.#accept(yield* call("confirm", this.#handle));
+      if (!node.file.hold()) yield* node.file.enterAfterBarrier();
     }
-    if (!node.file.hold()) yield* node.file.enterAfterBarrier();
     const { lockIndex } = this.state;
     try {
       if (!reader.isPinned && lockIndex !== undefined) reader.pin(lockIndex);
@@ -222,6 +244,15 @@ export class DriverConnection {
     } finally {
       if (!reader.isPinned) node.file.leave();
     }
+  }
+
+  /** WG-11: the snapshot was the latest state at a barrier, so its commit needs no response. */
+  #endRead(): void {
+    const { changes, lastInsertRowid } = this.state;
+    this.reader.unpin();
+    this.reader.state = { transaction: "none", changes, lastInsertRowid };
+    this.#hasLockedSchema = false;
+    this.node.endRead(this.#handle);
   }
 
   *#redefinedIn(plan: Plan): Steps<string | undefined> {

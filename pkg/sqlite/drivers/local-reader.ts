@@ -1,5 +1,6 @@
 import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
+import { LOCAL_RULES } from "../local-rules.js";
 import { readMetadata } from "../metadata.js";
 import type { SessionState } from "./protocol.js";
 import { fileReplaced, type ReplicaFile } from "./replica-file.js";
@@ -41,11 +42,11 @@ export class LocalReader {
     return this.#open?.connection.inTransaction === true;
   }
 
-  /** Begins a read transaction, and keeps it if the file's last command is this one. */
-  pin(commandIndex: number): void {
+  /** Begins a read transaction, and keeps it if the file is as it was when the lock was granted. */
+  pin(lockIndex: number): void {
     let isWanted = false;
     try {
-      isWanted = readMetadata(this.connection.exec("BEGIN")).commandIndex === commandIndex;
+      isWanted = LOCAL_RULES.isAtLock(readMetadata(this.connection.exec("BEGIN")), lockIndex);
     } finally {
       if (!isWanted) this.unpin();
     }

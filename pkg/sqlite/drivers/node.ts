@@ -1,6 +1,8 @@
 import type { NodeClient } from "../remote/node-client.js";
-import { DRIVERS, type Response, unwrap } from "../remote/protocol.js";
+import { DRIVERS, NO_RESPONSE, type Response, unwrap } from "../remote/protocol.js";
 import { closedError } from "../thread.js";
+import { pipeFiles } from "./pipe/messages.js";
+import { PipeClient } from "./pipe/pipe-client.js";
 import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.js";
 import { ReplicaFile, type ReplicaFileDeps } from "./replica-file.js";
 
@@ -12,6 +14,7 @@ export type NodeOf = (filename: string, isCopy?: boolean) => DriverNode | undefi
 
 interface DriverNodeDeps extends ReplicaFileDeps {
   readonly client: NodeClient;
+  readonly pipeDirectory: string;
   /** Called whenever a handle has opened. */
   readonly onOpened?: (() => void) | undefined;
 }
@@ -20,11 +23,19 @@ interface DriverNodeDeps extends ReplicaFileDeps {
 export class DriverNode {
   readonly file: ReplicaFile;
   readonly #deps: DriverNodeDeps;
+  #pipe: PipeClient | "unavailable" | undefined;
+  #statements = 0;
+  #awaited = 0;
+  /** The handle for which `markRead` has not been sent. */
+  #unmarked: number | undefined;
 
   constructor(deps: DriverNodeDeps) {
     this.#deps = deps;
     this.file = new ReplicaFile(deps);
-    deps.client.onRecall = (isDisconnected) => this.file.recall(isDisconnected);
+    deps.client.onRecall = (isDisconnected) => {
+      if (isDisconnected) this.#closePipe();
+      this.file.recall(isDisconnected);
+    };
   }
 
   /** Runs the steps without returning to the event loop. */
@@ -35,7 +46,7 @@ export class DriverNode {
     try {
       let step = steps.next();
       while (!step.done)
-        step = resume(steps, step.value, client.sendBlocking(DRIVERS, ...step.value));
+        step = resume(steps, step.value, client.sendBlocking(DRIVERS, ...this.#next(step.value)));
       return step.value;
     } finally {
       this.file.isBlocking = isBlocking;
@@ -45,8 +56,40 @@ export class DriverNode {
   async run<T>(steps: Steps<T>): Promise<T> {
     const { client } = this.#deps;
     let step = steps.next();
-    while (!step.done) step = resume(steps, step.value, await client.send(DRIVERS, ...step.value));
+    while (!step.done) {
+      this.#awaited += 1;
+      const response = client.send(DRIVERS, ...this.#next(step.value));
+      step = resume(steps, step.value, await response.finally(() => (this.#awaited -= 1)));
+    }
     return step.value;
+  }
+
+  /** Sends a call without waiting for its response. */
+  tell(...[method, args]: DriverCall): void {
+    const { client } = this.#deps;
+    client.post({ kind: "call", id: NO_RESPONSE, target: DRIVERS, method, args });
+  }
+
+  /** Changes whenever a handle of this thread may make another one yield its lock. NaN during a call. */
+  get activity(): number {
+    return this.#awaited > 0 ? Number.NaN : this.#statements;
+  }
+
+  /** The node needs this only if the transaction does not end with `endRead` before the next call. */
+  markRead(handle: number): void {
+    this.#unmarked = handle;
+  }
+
+  endRead(handle: number): void {
+    if (this.#unmarked === handle) this.#unmarked = undefined;
+    this.tell("endRead", [handle]);
+  }
+
+  #next(next: DriverCall): DriverCall {
+    if (this.#unmarked !== undefined) this.tell("markRead", [this.#unmarked]);
+    this.#unmarked = undefined;
+    if (next[0] === "execute") this.#statements += 1;
+    return next;
   }
 
   /** @returns the id of the new handle */
@@ -55,6 +98,29 @@ export class DriverNode {
     yield* call("open", handle, options);
     this.#deps.onOpened?.();
     return handle;
+  }
+
+  /** @returns undefined if the thread must not block on the writer, or has no pipe to it */
+  *pipe(): Steps<PipeClient | undefined> {
+    // The writer may be waiting for the end of a read whose function has called this statement.
+    if (!this.file.isBlocking || this.file.isHeld) return undefined;
+    if (this.#pipe instanceof PipeClient && this.#pipe.isBroken) this.#closePipe();
+    if (this.#pipe === undefined) {
+      try {
+        const name = yield* call("pipe");
+        this.#pipe = name
+          ? new PipeClient(pipeFiles(this.#deps.pipeDirectory, name))
+          : "unavailable";
+      } catch {
+        this.#pipe = "unavailable";
+      }
+    }
+    return this.#pipe === "unavailable" ? undefined : this.#pipe;
+  }
+
+  #closePipe(): void {
+    if (this.#pipe !== "unavailable") this.#pipe?.close();
+    this.#pipe = undefined;
   }
 
   /** Rolls back the open transactions, and closes the node if it runs in this process. */

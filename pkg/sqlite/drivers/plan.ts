@@ -29,6 +29,8 @@ export interface Plan {
   readonly parameters: Parameters;
   /** For `VACUUM INTO`, a query that selects the name of the copy. */
   readonly destination?: string | undefined;
+  /** True for COMMIT and ROLLBACK. */
+  readonly endsTransaction?: boolean;
   /** Whether it turns `writable_schema` on, or writes `sqlite_schema`. */
   readonly schemaAccess?: "enable" | "write" | undefined;
 }
@@ -49,7 +51,15 @@ function analyze(sql: string): Plan {
   if ((destination ?? control) !== undefined) {
     const { name, argument = "" } = control?.kind === "pragma" ? control.pragma : {};
     const schemaAccess = name === "writable_schema" && isOn(argument) ? "enable" : undefined;
-    return { ...remote, destination, schemaAccess, kind: "control", needsSchema: false };
+    const endsTransaction = control?.kind === "commit" || control?.kind === "rollback";
+    return {
+      ...remote,
+      destination,
+      schemaAccess,
+      endsTransaction,
+      kind: "control",
+      needsSchema: false,
+    };
   }
   const info = classify(sql);
   const verb = firstWordOf(sql);

@@ -3,7 +3,13 @@
 import type { ReadLevel } from "../../replication/replicator.js";
 import type { Response } from "../remote/protocol.js";
 import type { ReadPass } from "../remote/reader-permit.js";
-import type { ConnectionResult, SavedConnection, SavedTransaction } from "../session/types.js";
+import type {
+  ConnectionResult,
+  DirectAccess,
+  DirectProgress,
+  SavedConnection,
+  SavedTransaction,
+} from "../session/types.js";
 import type { TimeZone } from "../time-zone.js";
 import type { SqlParams } from "../values.js";
 
@@ -18,10 +24,11 @@ export interface HandleOptions {
 
 export interface SessionState {
   readonly transaction: "none" | "deferred" | "locked" | "failed";
-  /** Set while the transaction holds the lock and has not written: it sees the file as of this command. */
+  /** Set while the transaction holds the lock and has not written: it sees the file as of this index. */
   readonly lockIndex?: number | undefined;
   /** A plain BEGIN has taken the lock, which SQLite would not have. */
   readonly isYieldable?: boolean;
+  readonly direct?: DirectAccess | undefined;
   readonly changes: number;
   readonly lastInsertRowid: bigint;
 }
@@ -69,6 +76,7 @@ export interface DriverCalls {
     params: SqlParams,
     zone?: TimeZone,
     rowsMax?: number,
+    progress?: DirectProgress,
   ): Promise<SessionResponse>;
   /** `execute` for a client that can outlive the node. */
   executeAs(
@@ -77,9 +85,15 @@ export interface DriverCalls {
   ): Promise<SessionResponse>;
   /** Precedes the handle's own reads at `lockIndex`; see `ReplicatedConnection.confirmLock`. */
   confirm(handle: number): Promise<SessionResponse>;
+  /** In place of the first `confirm`, if the client has passed the barrier itself. */
+  markRead(handle: number): void;
+  /** Ends a transaction that has only read its client's snapshot, which cannot fail. */
+  endRead(handle: number): void;
   describe(handle: number, sql: string): Promise<SessionResponse>;
   close(handle: number): Promise<void>;
   barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass>;
+  /** Replaces the pipe of the client's thread. @returns its name, if the node can create one */
+  pipe(): Promise<string | undefined>;
   /** The client's process has listened on a port. */
   listening(): Promise<void>;
   /** The response to a probe. */

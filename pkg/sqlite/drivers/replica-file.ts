@@ -62,6 +62,12 @@ export class ReplicaFile extends LocalReads {
     if (this.#passed <= this.#beforeSchemaChange || !this.hold()) yield* this.enter();
   }
 
+  /** Like `enter`, at the level `LEADER`, and without the barrier of an earlier read. */
+  *enterAtLeader(): Steps<void> {
+    const hasLease = this.isRecent("LEADER", this.#deps.clock.monotonicMs());
+    if (!hasLease || !this.hold()) yield* this.enterAfterBarrier("LEADER");
+  }
+
   *enterAfterBarrier(level?: "LEADER"): Steps<void> {
     do yield* this.#passBarrier(level);
     while (!this.hold());

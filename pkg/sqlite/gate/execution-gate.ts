@@ -14,11 +14,14 @@ import type {
   WriterGateDeps,
 } from "../../replication/driver/write-gate.js";
 import type { Entry } from "../../replication/ports/index.js";
+import type { Evidence } from "../../replication/verification/core/review.js";
 import type { Cancel } from "../../runtime/index.js";
 import { packEntries, unpackEntries } from "../../state-machine/packed-entries.js";
 import { connectCalls, type Remote } from "../../threads/thread-calls.js";
 import { EXECUTE_FIRST_LEVEL } from "../execution.js";
 import type { GateHandlers } from "../handlers.js";
+import { LOCAL_TRANSACTION_LEVEL } from "../local-rules.js";
+import { StatementCounter } from "../statement-counter.js";
 import { GATE_RULES, type GateRules } from "./core/rules.js";
 import { toleratesStall } from "./core/stall.js";
 import {
@@ -31,7 +34,7 @@ import {
   type TimerName,
 } from "./core/state.js";
 import { stepGate } from "./core/step.js";
-import { type GateRequest, notLeading } from "./protocol.js";
+import { type GateRequest, type Grant, notLeading } from "./protocol.js";
 
 type EffectOf<Kind> = Extract<GateEffect, { readonly kind: Kind }>;
 
@@ -51,6 +54,7 @@ export class ExecutionGate implements WriteGate {
   readonly #handovers = new Map<number, () => Promise<void>>();
   readonly #timers = new Map<TimerName, Cancel>();
   readonly #stopped = deferred();
+  #statements: StatementCounter | undefined;
   #lastTicket = 0;
   #appendToLog: (writes: readonly GatedWrite[]) => void = () => {};
 
@@ -60,6 +64,13 @@ export class ExecutionGate implements WriteGate {
     this.#deps = deps;
     this.#options = { isReplicated: host.isReplicated, commitTimeoutMs, applyTimeoutMs, rules };
     this.#writer = connectCalls(deps.port);
+    this.#writer.call("statementCounter", []).then(
+      (memory) => {
+        this.#statements = new StatementCounter(memory);
+      },
+      // The next write reports a failed writer.
+      () => {},
+    );
   }
 
   get groupEnd(): number | undefined {
@@ -127,13 +138,16 @@ export class ExecutionGate implements WriteGate {
 
   #newStep(): GateStep {
     const view = this.#host.view();
+    const level = this.#deps.level.current?.level ?? 0;
     return {
       options: this.#options,
       nowMs: this.#deps.clock.monotonicMs(),
       view,
       lastIndex: view.lastIndex ?? this.#host.log.last.index,
       appliedIndex: this.#host.appliedIndex(),
-      executesFirst: (this.#deps.level.current?.level ?? 0) >= EXECUTE_FIRST_LEVEL,
+      executesFirst: level >= EXECUTE_FIRST_LEVEL,
+      allowsLocal: level >= LOCAL_TRANSACTION_LEVEL,
+      runningStatement: this.#statements?.running,
       isConnected: this.#host.isConnected,
       state: this.#state,
       effects: [],
@@ -161,7 +175,10 @@ export class ExecutionGate implements WriteGate {
         void this.#handOver(effect);
         break;
       case "discard":
-        this.#writer.tell("discard", []);
+        this.#writer.tell("discard", [effect.transaction]);
+        break;
+      case "grant":
+        this.#grant(effect);
         break;
       case "timer": {
         const { name, ms } = effect;
@@ -212,6 +229,14 @@ export class ExecutionGate implements WriteGate {
     this.#handovers.delete(ticket);
     await Promise.resolve().then(handOver);
     this.#input({ kind: "handover_ended", ticket });
+  }
+
+  #grant({ ticket, isRemote }: EffectOf<"grant">): void {
+    const { level, clock } = this.#deps;
+    const { engine = "" } = level.current as Pick<Evidence, "engine">;
+    const { index, term } = this.#host.log.last;
+    const response: Grant = { granted: { index, term }, engine, wallMs: clock.wallMs(), isRemote };
+    this.#respond({ kind: "respond", ticket, response });
   }
 
   #serve({ request }: EffectOf<"serve">): void {

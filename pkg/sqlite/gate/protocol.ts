@@ -1,5 +1,6 @@
 /** What a node sends to the leader's write gate. Field names are a peer format. */
 
+import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Rejection } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
@@ -16,7 +17,26 @@ export type BeginRequest = {
   /** How long each statement may run. */
   readonly timeoutMs: number;
   readonly requestId: string | null;
+  /** The caller can run the statements on its own node. From format level 12, the response is a `Grant`. */
+  readonly isLocal?: boolean;
 };
+
+/** The lock, without a transaction on any writer. */
+export type Grant = {
+  /** The last entry of the leader's log, which it has applied. */
+  readonly granted: Pick<Position, keyof Position>;
+  /** The leader's version of SQLite, and its time. */
+  readonly engine: string;
+  readonly wallMs: number;
+  readonly isRemote: boolean;
+};
+
+/** Begins the transaction of a `Grant` on the writer of the caller's node. */
+export type LocalBegin = Pick<BeginRequest, "id" | "state" | "zone"> &
+  Pick<Grant, "granted" | "engine"> & {
+    /** Added to this node's clock, so that `'now'` is the leader's time. */
+    readonly clockOffsetMs: number;
+  };
 
 export type StatementRequest = {
   /** `control` is a savepoint operation or a flag; see `Recording`. */
@@ -32,7 +52,12 @@ export type StatementRequest = {
 export type GateRequest =
   | BeginRequest
   | StatementRequest
-  | { readonly kind: "rollback" | "keepalive"; readonly id: string }
+  /** Begins the transaction of a `Grant` on the leader's writer, and gets a `BeginResponse`. */
+  | { readonly kind: "open"; readonly id: string }
+  /** The response is the cause, if the gate has already ended it. `isUnused`: no writer has begun it. */
+  | { readonly kind: "rollback"; readonly id: string; readonly isUnused?: boolean }
+  /** `statements` is the total of a local transaction that has been active since its last keepalive. */
+  | { readonly kind: "keepalive"; readonly id: string; readonly statements?: number }
   | { readonly kind: "status" };
 
 /** The response to `status`. A leader that runs 0.5.0 responds with a boolean. */
@@ -98,4 +123,8 @@ export function lostTransaction(cause = "the leader changed"): ReplicationError 
     "CONFLICT",
     `SQLITE_ABORT_ROLLBACK: the transaction was rolled back (${cause}): run it again`,
   );
+}
+
+export function lostResponse({ code, message } = lostTransaction()): StatementResponse {
+  return { code, message, hasEnded: false };
 }

@@ -50,6 +50,10 @@ export class LocalReads {
     return this.#view === undefined;
   }
 
+  get isHeld(): boolean {
+    return this.#depth > 0;
+  }
+
   /** The node waits for the end of a running read. */
   get isRecalled(): boolean {
     return this.#pending !== "nothing";

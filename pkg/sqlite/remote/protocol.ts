@@ -17,6 +17,9 @@ export const REPLICATOR = -2;
 /** Has the methods of `DriverCalls`. */
 export const DRIVERS = -3;
 
+/** The id of a call to `DRIVERS` for which nobody waits. */
+export const NO_RESPONSE = 0;
+
 /** What the synchronous getters of the application's handle return. */
 export interface NodeStatus {
   /** Undefined until the node has started. */

@@ -6,6 +6,7 @@ import type { CommandBody, PackedResult } from "../command.js";
 import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import { LOCKED, lockWaitMs, lostTransaction } from "../gate/protocol.js";
+import { LOCAL_RULES } from "../local-rules.js";
 import {
   checkLasting,
   classify,
@@ -29,14 +30,16 @@ import { sendLongWrite, whileApplying } from "./long-call.js";
 import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
 import type { BorrowedReader, Readers } from "./readers.js";
+import { columnsOf, toResult } from "./results.js";
 import type {
   BatchResult,
   BatchStatement,
-  Column,
   Committed,
   ConnectionOptions,
   ConnectionResult,
   Description,
+  DirectAccess,
+  DirectProgress,
   ListenerConnection,
   SavedConnection,
   SavedTransaction,
@@ -48,7 +51,7 @@ interface OpenTransaction {
   readonly savepoints: string[];
   snapshot?: ReadSnapshot | undefined;
   leader?: LeaderTransaction | undefined;
-  /** The last command before the lock was granted. Undefined once the transaction may have written. */
+  /** The index at which the lock was granted. Undefined once the transaction may have written. */
   lockIndex?: number | undefined;
   /** It has passed a barrier under the lock, and has not read on the leader since. */
   isConfirmed?: boolean;
@@ -59,9 +62,15 @@ interface OpenTransaction {
   failure?: unknown;
 }
 
+interface BeginOptions {
+  readonly mayBeDuplicate?: boolean;
+  readonly requestId?: string | undefined;
+  readonly isLazy?: boolean;
+}
+
 const NO_RESULT: PackedResult = [0, 0];
 
-/** Reads run on this node's file. From its first write on, a transaction runs on the leader. */
+/** Reads run on this node's file. From its first write on, a transaction has the leader's lock. */
 export class ReplicatedConnection implements ListenerConnection {
   /** The caller's zone, if it may differ from that of this thread. */
   zone: TimeZone | undefined;
@@ -95,9 +104,24 @@ export class ReplicatedConnection implements ListenerConnection {
     return this.#open?.leader !== undefined && !this.hasFailed;
   }
 
-  /** Defined while it holds the lock and has not written: it sees the file as of this command. */
+  /** Defined while it holds the lock and has not written: it sees the file as of this index. */
   get lockIndex(): number | undefined {
     return this.holdsLock ? this.#open?.lockIndex : undefined;
+  }
+
+  /** Defined while the caller may send statements to the local writer itself. */
+  get direct(): DirectAccess | undefined {
+    const open = this.#open;
+    const id = this.hasFailed ? undefined : open?.leader?.localId;
+    // The first write, and the first read after `confirmLock`, decide whether the commit is logged.
+    if (id === undefined || (open?.isConfirmed && open.lockIndex !== undefined)) return undefined;
+    return { id, mayWrite: open?.lockIndex === undefined && !this.#pragmas.isQueryOnly };
+  }
+
+  /** Call before each statement of such a caller. */
+  continueAfter(progress: DirectProgress | undefined): void {
+    if (progress !== undefined) this.#session = progress.counters;
+    if (this.#open?.leader !== undefined) this.#open.leader.directResponse = progress?.response;
   }
 
   /** True in a transaction that was lost. */
@@ -176,6 +200,16 @@ export class ReplicatedConnection implements ListenerConnection {
     });
   }
 
+  /** The caller has itself passed the barrier of `confirmLock`. */
+  markConfirmed(): void {
+    if (this.#open?.leader !== undefined) this.#open.isConfirmed = true;
+  }
+
+  /** Call only while no other call runs. */
+  rollBackNow(): void {
+    this.#end();
+  }
+
   /** Releases the lock of a transaction that has not written, which continues as a deferred one. */
   yieldLock(hasRead: boolean): Promise<void> {
     return this.#inOrder(async () => {
@@ -194,7 +228,12 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   begin(mode: TransactionMode): Promise<boolean> {
-    return this.#inOrder(() => this.#begin(mode, true));
+    return this.#inOrder(() => this.#begin(mode, { mayBeDuplicate: true }));
+  }
+
+  /** Like `BEGIN IMMEDIATE`, for a caller that reads the file itself until it writes. */
+  beginLazily(): Promise<boolean> {
+    return this.#inOrder(() => this.#begin("immediate", { isLazy: true }));
   }
 
   commit(result?: unknown): Promise<Committed> {
@@ -397,7 +436,7 @@ export class ReplicatedConnection implements ListenerConnection {
       state: () => this.#state(),
       rewriteRead: (info) => this.#pragmas.showIn(hideInternal(info)),
       send: (body) => this.#send(body, requestId),
-      begin: () => this.#begin("immediate", true, requestId),
+      begin: () => this.#begin("immediate", { mayBeDuplicate: true, requestId }),
       execute: (sql, params) => this.#execute(sql, params),
       commit: async (result) => (await this.#commit(result, requestId)).result,
     };
@@ -414,17 +453,13 @@ export class ReplicatedConnection implements ListenerConnection {
     return NO_RESULT;
   }
 
-  async #begin(
-    mode: TransactionMode,
-    mayBeDuplicate = false,
-    requestId?: string,
-  ): Promise<boolean> {
+  async #begin(mode: TransactionMode, options?: BeginOptions): Promise<boolean> {
     if (this.#open !== undefined) throw nestedTransaction();
     this.#open = { mode, savepoints: [] };
     if (mode !== "immediate" || this.#options.isReadOnly) return false;
     try {
       this.#checkWritable();
-      return await this.#lock(this.#open, mayBeDuplicate, requestId);
+      return await this.#lock(this.#open, options);
     } catch (error) {
       this.#end();
       throw error;
@@ -432,15 +467,17 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   /** @returns true if the connection's request id has been applied */
-  async #lock(open: OpenTransaction, mayBeDuplicate = false, requestId?: string): Promise<boolean> {
+  async #lock(open: OpenTransaction, options: BeginOptions = {}): Promise<boolean> {
+    const { mayBeDuplicate, requestId, isLazy = false } = options;
     const leader = new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
     open.leader = leader;
     try {
-      const { commandIndex, isDuplicate } = await leader.begin(
-        this.#state(),
-        this.#pragmas.busyMs,
-        this.zone,
-      );
+      const { commandIndex, isDuplicate } = await leader.begin({
+        state: this.#state(),
+        waitMs: this.#pragmas.busyMs,
+        zone: this.zone,
+        isLazy,
+      });
       // Its statements would run, and COMMIT would discard them and report success.
       if (isDuplicate && !mayBeDuplicate) throw fromRejection(KEY_REUSED);
       if ((await open.snapshot?.isCurrent(leader, commandIndex)) === false) {
@@ -497,7 +534,7 @@ export class ReplicatedConnection implements ListenerConnection {
     if (term !== undefined) return true;
     const pin = (readers: Readers) => ReadSnapshot.open(readers, false, () => this.#isClosed);
     open.snapshot ??= await this.#withReaders(pin, "LEADER");
-    return open.snapshot.commandIndex !== open.lockIndex;
+    return !LOCAL_RULES.isAtLock(open.snapshot, open.lockIndex);
   }
 
   async #savepoint(
@@ -563,15 +600,6 @@ export class ReplicatedConnection implements ListenerConnection {
     this.#failedSavepoint = undefined;
     this.#pragmas.toggled.delete("defer_foreign_keys");
   }
-}
-
-function toResult(packed: PackedResult): ConnectionResult {
-  const [changes, rowid, , rows = []] = packed;
-  return { columns: columnsOf(packed), rows, changes, lastInsertRowid: BigInt(rowid) };
-}
-
-function columnsOf([, , names = [], , types]: PackedResult): Column[] {
-  return names.map((name, at) => ({ name, declaredType: types?.[at] ?? null }));
 }
 
 function toSqliteError(error: unknown): unknown {

@@ -3,6 +3,7 @@ import type { ApplyOptions, StateReadOptions } from "../../replication/replicato
 import type { Random, RuntimeDeps } from "../../runtime/index.js";
 import type { CommandFeed } from "../../state-machine/command-feed.js";
 import type { Sender } from "../sender.js";
+import type { LocalWriter } from "./local-writer.js";
 import type { Readers } from "./readers.js";
 
 /** Calls `read` with readers of a file that is set up and recent enough. */
@@ -15,6 +16,7 @@ export type WithReaders = <T>(
 export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly replicator: Pick<AnyReplicator, "order" | "onEvent" | "leaderId" | "nodeId">;
   readonly sender: Sender;
+  readonly localWriter: LocalWriter;
   readonly feed: CommandFeed;
   readonly random: Random;
   readonly commitTimeoutMs: number;

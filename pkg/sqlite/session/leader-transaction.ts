@@ -1,4 +1,4 @@
-import { deferred } from "../../base/index.js";
+import { type Deferred, deferred } from "../../base/index.js";
 import { notLeaderOf } from "../../replication/driver/term-fence.js";
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -8,14 +8,18 @@ import type { PackedResult } from "../command.js";
 import { fromRejection, sqliteCodeOf } from "../errors.js";
 import type { ConnectionState } from "../execution.js";
 import {
+  type BeginRequest,
   type BeginResponse,
   type GateRequest,
+  type Grant,
+  type LocalBegin,
+  lostResponse,
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
 } from "../gate/protocol.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
-import { ownTimeZone } from "../time-zone.js";
+import { ownTimeZone, type TimeZone } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
 import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
@@ -25,16 +29,50 @@ const LEADER_POLL_MS = 25;
 const RESPONSE_MS = 500;
 const LEADER_ERRORS = ["NO_LEADER", "NOT_LEADER", "COMMIT_UNKNOWN"];
 
-/** A transaction that holds the leader's write lock. Its statements run on the leader. */
+export interface LockOptions {
+  readonly state: ConnectionState;
+  readonly waitMs: number;
+  readonly zone?: TimeZone | undefined;
+  /** The caller reads the file itself, so no writer is involved before the first statement. */
+  readonly isLazy?: boolean;
+}
+
+interface Granted {
+  readonly name: "granted";
+  readonly begin: LocalBegin;
+  readonly isRemote: boolean;
+}
+
+interface Local {
+  readonly name: "local";
+  readonly isRemote: boolean;
+  /** The writer's `StatementCounter` at the start, and at the last report to the gate. */
+  readonly startCount: number;
+  reportedCount: number;
+}
+
+/** Where the statements run. `lost`: the gate has ended the lock of a local transaction. */
+type Place = { readonly name: "waiting" | "leader" | "lost" } | Granted | Local;
+
+/**
+ * A transaction that holds the leader's write lock. Its statements run on the writer of this node, or
+ * else, through the gate, on that of the leader.
+ */
 export class LeaderTransaction {
   /** SQLite has rolled it back, as for `OR ROLLBACK`. */
   hasEnded = false;
+  /** Set if the caller has itself sent the next statement to the local writer. */
+  directResponse: StatementResponse | undefined;
   readonly #deps: ConnectionDeps;
   readonly #options: CommandOptions;
   readonly #timeoutMs: number;
   #id = "";
+  #place: Place = { name: "waiting" };
+  #leaderId: string | null = null;
   #isCancelled = false;
   #cancelKeepalive: Cancel | undefined;
+  /** The wait for a local statement, which ends when the lock does. */
+  #running: Deferred<StatementResponse> | undefined;
 
   constructor(deps: ConnectionDeps, options: CommandOptions) {
     this.#deps = deps;
@@ -42,28 +80,30 @@ export class LeaderTransaction {
     this.#timeoutMs = options.timeoutMs || deps.commitTimeoutMs;
   }
 
-  /** Waits for a leader, and then up to `waitMs` for the lock. */
-  async begin(
-    state: ConnectionState,
-    waitMs: number,
-    zone = ownTimeZone(),
-  ): Promise<BeginResponse> {
-    const { clock, timers, random } = this.#deps;
-    const { requestId = null, timeoutMs = 0, signal } = this.#options;
+  /** Its id, while this node's writer runs its statements. */
+  get localId(): string | undefined {
+    return this.#place.name === "local" && !this.#isCancelled ? this.#id : undefined;
+  }
+
+  /**
+   * Waits for a leader, and then up to `waitMs` for the lock.
+   * @returns after a lazy begin, `commandIndex` may be that of a later entry without a command
+   */
+  async begin(options: LockOptions): Promise<BeginResponse> {
+    const { clock, timers } = this.#deps;
     await this.#deps.beforeWrite(this.#options);
     const deadlineMs = clock.monotonicMs() + this.#timeoutMs;
     for (;;) {
-      if (this.#isCancelled || signal?.aborted) throw lostTransaction("its caller cancelled it");
+      if (this.#isCancelled || this.#options.signal?.aborted)
+        throw lostTransaction("its caller cancelled it");
       this.#checkTerm();
-      const id = Buffer.from(random.bytes(12)).toString("base64");
-      this.#id = id;
-      this.#keepAlive(id);
       try {
-        const request = { kind: "begin", id, state, zone, waitMs, timeoutMs, requestId } as const;
-        return await this.#request(request, Math.max(this.#timeoutMs, waitMs + RESPONSE_MS));
+        return await this.#lock(options);
       } catch (error) {
-        if (!(error instanceof ReplicationError && LEADER_ERRORS.includes(error.code))) throw error;
-        if (error.code === "COMMIT_UNKNOWN") this.#release();
+        const isLost = isLoss(error) && this.#place.name !== "waiting" && !this.#isCancelled;
+        if (!isLost && !isLeaderError(error)) throw error;
+        if (this.#place.name !== "waiting" || (error as ReplicationError).code === "COMMIT_UNKNOWN")
+          this.#release();
         if (clock.monotonicMs() >= deadlineMs) {
           const hint = "find the cause: nornicctl explain leader";
           const message = "the transaction did not begin, because no leader responded";
@@ -86,14 +126,8 @@ export class LeaderTransaction {
       throw new ReplicationError("TOO_LARGE", message);
     }
     const request = { kind, id: this.#id, sql, params, ...(rowsMax && { rowsMax }) };
-    const response = await whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
-      this.#request<StatementResponse>(request, options.timeoutMs || this.#timeoutMs, options),
-    ).catch((error: Error) => {
-      // Whether the statement ran is unknown, so the transaction must not commit.
-      if (sqliteCodeOf(fromRejection(error as ReplicationError)) === "SQLITE_ABORT_ROLLBACK")
-        throw error;
-      throw lostTransaction(error instanceof SilentLeader ? error.silence : error.message);
-    });
+    // Whether the statement ran is unknown, so the transaction must not commit.
+    const response = await this.#run(request).catch(throwAsLoss);
     if (typeof response === "string") return parse(response) as PackedResult;
     this.hasEnded = response.hasEnded;
     throw fromRejection(response);
@@ -101,20 +135,145 @@ export class LeaderTransaction {
 
   /** The request id lets a new leader report a commit whose response was lost. */
   async commit(result: unknown, options: CommandOptions): Promise<Committed> {
-    const { sender } = this.#deps;
-    const data = sender.encode(["commit", result]);
-    const receipt = await sendLongWrite(this.#deps, this.#longCall(options), data, {
-      transaction: this.#id,
-    });
-    if (!receipt.replayed) this.#id = "";
-    return receipt;
+    const { sender, localWriter } = this.#deps;
+    const transaction = this.#id;
+    let isApplied = false;
+    try {
+      const data = sender.encode(["commit", result], await this.#finish());
+      const receipt = await sendLongWrite(this.#deps, this.#longCall(options), data, {
+        transaction,
+      });
+      isApplied = !receipt.replayed;
+      return receipt;
+    } finally {
+      if (isApplied) this.#id = "";
+      // The commit may not have reached this node's writer.
+      else localWriter.calls.tell("endLocal", [transaction]);
+    }
   }
 
   /** Rolls back unless it has committed, and ends a wait for the lock. */
   end(): void {
     this.#isCancelled = true;
     this.#cancelKeepalive?.();
+    this.#running?.reject(lostTransaction("its caller cancelled it"));
     this.#release();
+  }
+
+  async #lock({
+    state,
+    waitMs,
+    zone = ownTimeZone(),
+    isLazy,
+  }: LockOptions): Promise<BeginResponse> {
+    const { random, replicator, clock } = this.#deps;
+    const { requestId = null, timeoutMs = 0, signal } = this.#options;
+    const id = Buffer.from(random.bytes(12)).toString("base64");
+    this.#id = id;
+    this.#place = { name: "waiting" };
+    this.#keepAlive(id);
+    // The leader looks up a request id. A timeout is for one statement, and a commit would repeat all.
+    const isLocal = requestId === null && timeoutMs === 0 && signal === undefined;
+    const request: BeginRequest = { kind: "begin", id, state, zone, waitMs, timeoutMs, requestId };
+    const response = await this.#request<BeginResponse | Grant>(
+      isLocal ? { ...request, isLocal } : request,
+      Math.max(this.#timeoutMs, waitMs + RESPONSE_MS),
+    );
+    if ("commandIndex" in response) {
+      this.#place = { name: "leader" };
+      return response;
+    }
+    const { granted, engine, wallMs, isRemote } = response;
+    const clockOffsetMs = isRemote ? wallMs - clock.wallMs() : 0;
+    const begin = { id, state, zone, granted, engine, clockOffsetMs };
+    this.#leaderId = replicator.leaderId();
+    this.#place = { name: "granted", begin, isRemote };
+    const commandIndex = isLazy ? granted.index : await this.#open(this.#place);
+    return { commandIndex, isDuplicate: false };
+  }
+
+  /** @returns the last command that the transaction sees */
+  async #open({ begin, isRemote }: Granted): Promise<number> {
+    const { localWriter } = this.#deps;
+    const { id } = begin;
+    const commandIndex = await localWriter.begin(begin);
+    if (this.#isCancelled) {
+      localWriter.calls.tell("endLocal", [id]);
+      throw lostTransaction("its caller cancelled it");
+    }
+    if (commandIndex === undefined) {
+      this.#place = { name: "leader" };
+      const response = whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
+        this.#request<BeginResponse>({ kind: "open", id }, this.#timeoutOf(options), options),
+      );
+      return (await response).commandIndex;
+    }
+    const count = localWriter.statements.value;
+    this.#place = { name: "local", isRemote, startCount: count, reportedCount: count };
+    this.#keepAlive(id);
+    return commandIndex;
+  }
+
+  async #run(request: StatementRequest): Promise<StatementResponse> {
+    if (this.#place.name === "granted") await this.#open(this.#place);
+    if (this.#place.name === "leader")
+      return whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
+        this.#request<StatementResponse>(request, this.#timeoutOf(options), options),
+      );
+    const response = await this.#runLocally(request);
+    if (typeof response === "string" || response.message !== lostTransaction().message)
+      return response;
+    throw await this.#askForLoss();
+  }
+
+  async #runLocally(request: StatementRequest): Promise<StatementResponse> {
+    const { directResponse } = this;
+    this.directResponse = undefined;
+    if (this.#hasOtherLeader()) this.#lose();
+    if (this.#place.name === "lost") return lostResponse();
+    if (directResponse !== undefined) return directResponse;
+    const running = deferred<StatementResponse>();
+    this.#running = running;
+    this.#deps.localWriter.calls
+      .call("localStatement", [request])
+      .then(running.resolve, running.reject);
+    return running.promise;
+  }
+
+  /** @returns the transcript, if the leader's writer does not have the transaction */
+  async #finish(): Promise<Uint8Array | undefined> {
+    if (this.#place.name === "granted") await this.#open(this.#place).catch(throwAsLoss);
+    const place = this.#place;
+    if (place.name === "lost") throw await this.#askForLoss();
+    this.#place = { name: "leader" };
+    if (place.name !== "local" || !place.isRemote) return undefined;
+    try {
+      return await this.#deps.localWriter.calls.call("finishLocal", [this.#id]);
+    } catch (error) {
+      if (isLoss(error)) throw await this.#askForLoss();
+      if ((error as ReplicationError).code === "TOO_LARGE") throw error;
+      return throwAsLoss(error as Error);
+    }
+  }
+
+  #lose(): void {
+    if (this.#place.name !== "local") return;
+    this.#place = { name: "lost" };
+    this.#deps.localWriter.calls.tell("endLocal", [this.#id]);
+    this.#running?.resolve(lostResponse());
+  }
+
+  /** Only the gate knows why it has ended the lock. */
+  async #askForLoss(): Promise<Error> {
+    if (this.#hasOtherLeader()) return fromRejection(lostTransaction());
+    const request = { kind: "rollback", id: this.#id } as const;
+    const cause = await this.#request<string | null>(request, RESPONSE_MS).catch(() => null);
+    return fromRejection(lostTransaction(cause ?? undefined));
+  }
+
+  #hasOtherLeader(): boolean {
+    const leaderId = this.#deps.replicator.leaderId();
+    return leaderId !== null && this.#leaderId !== null && leaderId !== this.#leaderId;
   }
 
   /** The fence would refuse the commit. Until then, the transaction would hold another leader's lock. */
@@ -130,22 +289,49 @@ export class LeaderTransaction {
     return { id: this.#id, options, extraMs: 0, isAbandoned: () => this.#isCancelled };
   }
 
-  #keepAlive(id: string): void {
-    const { keepaliveMs, silentMs } = SQLITE_LIMITS;
+  #timeoutOf({ timeoutMs }: CommandOptions): number {
+    return timeoutMs || this.#timeoutMs;
+  }
+
+  /** @param quietMs - the time since the last keepalive */
+  #keepAlive(id: string, quietMs = 0): void {
+    const { keepaliveMs, activityMs, silentMs } = SQLITE_LIMITS;
+    const intervalMs = this.#place.name === "local" ? activityMs : keepaliveMs;
     this.#cancelKeepalive?.();
-    this.#cancelKeepalive = this.#deps.timers.after(keepaliveMs, async () => {
-      const isOpen = await this.#request({ kind: "keepalive", id }, silentMs / 3).catch(
-        ({ code }: ReplicationError) => LEADER_ERRORS.includes(code),
-      );
-      if (isOpen && this.#id === id && !this.#options.signal?.aborted) this.#keepAlive(id);
+    this.#cancelKeepalive = this.#deps.timers.after(intervalMs, async () => {
+      if (this.#hasOtherLeader()) this.#lose();
+      const activity = this.#takeActivity();
+      if (activity === undefined && quietMs + intervalMs < keepaliveMs)
+        return this.#keepAlive(id, quietMs + intervalMs);
+      const isOpen = await this.#request(
+        { kind: "keepalive", id, ...activity },
+        silentMs / 3,
+      ).catch(isLeaderError);
+      if (this.#id !== id || this.#options.signal?.aborted) return;
+      if (isOpen) this.#keepAlive(id);
+      else this.#lose();
     });
   }
 
+  /** @returns undefined if no local statement has run since the last call */
+  #takeActivity(): { readonly statements: number } | undefined {
+    const place = this.#place;
+    const { statements } = this.#deps.localWriter;
+    if (place.name !== "local") return undefined;
+    if (statements.value === place.reportedCount && statements.running === undefined)
+      return undefined;
+    place.reportedCount = statements.value;
+    return { statements: statements.endedSince(place.startCount) };
+  }
+
   #release(): void {
-    if (this.#id === "") return;
+    const id = this.#id;
+    if (id === "") return;
+    const { name } = this.#place;
     const timeoutMs = this.#deps.commitTimeoutMs;
-    const request: GateRequest = { kind: "rollback", id: this.#id };
+    const request: GateRequest = { kind: "rollback", id, isUnused: name === "granted" };
     this.#id = "";
+    if (name === "local") this.#deps.localWriter.calls.tell("endLocal", [id]);
     // If the request is lost, the lock expires.
     this.#deps.replicator.order(COORDINATE_ACTION, { request, timeoutMs }).catch(() => {});
   }
@@ -163,4 +349,17 @@ export class LeaderTransaction {
       .then(response.resolve, response.reject);
     return response.promise.finally(unsubscribe) as Promise<T>;
   }
+}
+
+function isLeaderError(error: unknown): boolean {
+  return error instanceof ReplicationError && LEADER_ERRORS.includes(error.code);
+}
+
+function isLoss(error: unknown): boolean {
+  return sqliteCodeOf(fromRejection(error as ReplicationError)) === "SQLITE_ABORT_ROLLBACK";
+}
+
+function throwAsLoss(error: Error): never {
+  if (isLoss(error)) throw error;
+  throw lostTransaction(error instanceof SilentLeader ? error.silence : error.message);
 }

@@ -1,6 +1,7 @@
 import type { Receipt, StateReadOptions } from "../../replication/replicator.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type { ConnectionState } from "../execution.js";
+import type { StatementResponse } from "../gate/protocol.js";
 import type { SqlParams, SqlValue } from "../values.js";
 
 export interface Column {
@@ -76,6 +77,19 @@ export type SavedConnection = ConnectionState & {
   readonly busyMs: number;
   readonly hasFailedCommit: boolean;
 };
+
+/** Lets a driver send the statements of a transaction to the writer of its node. */
+export interface DirectAccess {
+  readonly id: string;
+  readonly mayWrite: boolean;
+}
+
+/** What such statements have done. */
+export interface DirectProgress {
+  readonly counters: { readonly changes: number; readonly lastInsertRowid: bigint };
+  /** The next statement has already run, and has failed. */
+  readonly response?: StatementResponse;
+}
 
 /** What a library needs to unwind a transaction that was lost. */
 export interface SavedTransaction {

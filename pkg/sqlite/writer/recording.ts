@@ -2,7 +2,7 @@ import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import type { PackedResult } from "../command.js";
 import { FailedStatement, invalid } from "../errors.js";
-import type { ConnectionState, Counters, Flag, Step, Transcript } from "../execution.js";
+import type { ConnectionState, Counters, Execution, Flag, Step, Transcript } from "../execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
 import { hasWritingCall } from "../sql/writing-call.js";
@@ -13,6 +13,12 @@ import type { Executor } from "./executor.js";
 /** Connections number their savepoints, so that no name collides with the writer's own. */
 const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;
 const SET_FLAG = /^PRAGMA (\w+) = (true|false)$/;
+
+/**
+ * A step that depends on the time zone was recorded only if its caller was in UTC. If a step fails that
+ * has succeeded before, the whole transaction is rolled back, so it needs no savepoint.
+ */
+const REPLAY = { zone: UTC, mayFail: false };
 
 /** Executes the statements of one transaction, and keeps what a replica needs to repeat them. */
 export class Recording {
@@ -34,6 +40,22 @@ export class Recording {
     this.#executor = executor;
     this.transcript = { seed, state, steps: [] };
     this.isIsolated = state !== undefined && state.toggled.length > 0;
+  }
+
+  /** The finished recording of another node. */
+  static restore(
+    executor: Executor,
+    { seed, state, steps }: Transcript,
+    execution: Execution,
+  ): Recording {
+    const recording = new Recording(executor, seed, UTC, state);
+    recording.checksum = execution.checksum ?? 0;
+    recording.isIsolated = execution.isolated === true;
+    for (const step of steps) {
+      recording.transcript.steps.push(step);
+      recording.chars += step.length;
+    }
+    return recording;
   }
 
   /** A statement that throws is undone, and is not recorded. */
@@ -79,7 +101,10 @@ export class Recording {
         "the statement was not run: the statements and parameters of one function are limited to 1 GiB; split the call",
       );
     }
-    const result = runStep(this.#executor, this.transcript, step, this.#zone);
+    const result = runStep(this.#executor, this.transcript, step, {
+      zone: this.#zone,
+      mayFail: true,
+    });
     this.chars = chars;
     this.transcript.steps.push(text);
     this.checksum = crc32(stringify(result), this.checksum);
@@ -90,9 +115,11 @@ export class Recording {
 /** Repeats the steps in the open transaction. @returns the checksum of their results */
 export function replay(executor: Executor, transcript: Transcript): number {
   let checksum = 0;
-  // A step that depends on the time zone was recorded only if its caller was in UTC.
   for (const text of transcript.steps)
-    checksum = crc32(stringify(runStep(executor, transcript, parse(text) as Step, UTC)), checksum);
+    checksum = crc32(
+      stringify(runStep(executor, transcript, parse(text) as Step, REPLAY)),
+      checksum,
+    );
   return checksum;
 }
 
@@ -107,7 +134,7 @@ function runStep(
   executor: Executor,
   { seed, state }: Transcript,
   step: Step,
-  zone: TimeZone,
+  { zone, mayFail }: typeof REPLAY,
 ): PackedResult {
   const [sql, params, ordinal] = step;
   if (ordinal === 0) {
@@ -117,9 +144,10 @@ function runStep(
     return [0, 0];
   }
   beginStep(executor, seed, step, zone);
-  return executor.atomically(() =>
-    executor.run(classifyWrite(sql), params, state ? "connection" : "exact"),
-  );
+  const run = (): PackedResult =>
+    executor.run(classifyWrite(sql), params, state ? "connection" : "exact");
+  // A savepoint also flushes full-text indexes, which must happen at the same points everywhere.
+  return mayFail || executor.schema.hasVirtualTables ? executor.atomically(run) : run();
 }
 
 /** Each statement has its own random numbers, so that those which are not recorded use up none. */

@@ -20,6 +20,7 @@ import {
 import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
 import {
   type ConnectionState,
+  decodeExecution,
   EXECUTE_FIRST_LEVEL,
   EXECUTED_COMMAND,
   type Execution,
@@ -31,11 +32,13 @@ import { isDiskFull } from "../files.js";
 import {
   type BeginRequest,
   type BeginResponse,
+  type LocalBegin,
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
 } from "../gate/protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
+import { LOCAL_RULES } from "../local-rules.js";
 import type { Completion } from "../messages.js";
 import { classify } from "../sql/classify.js";
 import { type TimeZone, UNKNOWN_ZONE } from "../time-zone.js";
@@ -76,6 +79,8 @@ interface OpenTransaction {
   readonly id: string;
   readonly recording: Recording;
   readonly commandIndex: number;
+  /** Defined if its statements bypass the write gate; see `LocalBegin`. */
+  readonly clockOffsetMs: number | undefined;
   /** The counters of the writes that use no connection. */
   readonly shared: Session;
 }
@@ -83,7 +88,8 @@ interface OpenTransaction {
 /**
  * Executes writes on the leader before they are logged, in a transaction that stays open. If the
  * next batch begins with exactly those entries, the applier commits that transaction. Otherwise it
- * is rolled back, and the leader replays the entries like any replica.
+ * is rolled back, and the leader replays the entries like any replica. A follower only runs the
+ * statements of its own interactive transactions, and hands their transcripts to the leader.
  */
 export class Speculation {
   readonly #applier: Applier;
@@ -106,6 +112,10 @@ export class Speculation {
 
   get isLocked(): boolean {
     return this.#transaction !== undefined;
+  }
+
+  get localId(): string | undefined {
+    return this.#transaction?.clockOffsetMs === undefined ? undefined : this.#transaction.id;
   }
 
   /** How many entries of the last group are parts of the call that ends it, and replace no command. */
@@ -138,6 +148,7 @@ export class Speculation {
       const command = decoded && decodeCommand(decoded.type, decoded.data);
       if (group.length > 0 && !this.#canFollow(command)) break;
       if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
+      if (transaction !== undefined && !this.isLocked) this.#takeOver(transaction, command);
       const { requestId } = decoded;
       const isKnown = ids.has(requestId) || this.#applier.isKnown(entry.index, decoded);
       if (requestId !== "") ids.add(requestId);
@@ -178,34 +189,78 @@ export class Speculation {
     this.#applier.rollBack();
   }
 
-  begin({ id, state, zone = UNKNOWN_ZONE, requestId }: BeginRequest): BeginResponse {
-    const { metadata, executor } = this.#applier;
-    checkNoUpload({ ...metadata }, this.#clock.wallMs());
-    this.#start();
-    this.#changeCount = executor.changeCount;
-    const { commandIndex } = metadata;
-    const recording = this.#newRecording(zone, state);
-    this.#transaction = { id, recording, commandIndex, shared: executor.session };
-    executor.assume(state);
+  begin(request: BeginRequest): BeginResponse {
+    const { requestId } = request;
+    const commandIndex = this.#open(request);
     return { commandIndex, isDuplicate: requestId !== null && this.#applier.wasApplied(requestId) };
+  }
+
+  /** @returns the last command; undefined if the writer has other work, or other data than the leader had */
+  beginLocal(request: LocalBegin): number | undefined {
+    const { metadata } = this.#applier;
+    const isBusy =
+      this.#held.length > 0 || this.#transaction?.commandIndex === metadata.commandIndex;
+    if (isBusy || !LOCAL_RULES.mayOpen(metadata, request.granted)) return undefined;
+    return this.#open(request, request.clockOffsetMs);
+  }
+
+  /** Rolls the open transaction back. @returns the chunk of its commit, for `#takeOver` */
+  takeTranscript(): Uint8Array {
+    const open = this.#transaction;
+    if (!open || !LOCAL_RULES.mayContinue(this.#applier.metadata, open.commandIndex))
+      throw lostTransaction();
+    this.discard();
+    const { checksum, isIsolated, transcript } = open.recording;
+    const isolated = isIsolated || undefined;
+    const execution = { index: open.commandIndex, checksum, isolated, transcript };
+    const chunk = encodeExecution(execution, Buffer.alloc(0));
+    if (chunk.length > COMMAND_DATA_BYTES_MAX) throw transactionTooLarge();
+    return Uint8Array.from(chunk);
   }
 
   statement({ id, kind, sql, params, rowsMax }: StatementRequest): StatementResponse {
     const { connection, executor } = this.#applier;
-    if (this.#transaction?.id !== id) throw lostTransaction();
-    const { recording } = this.#resume();
+    if (!LOCAL_RULES.isOwner(this.#transaction?.id, id)) throw lostTransaction();
+    const { recording, clockOffsetMs = 0 } = this.#resume();
     try {
       if (kind === "control") return stringify(recording.control(sql));
       if (kind === "describe") return stringify(executor.describe(classify(sql)));
-      return stringify(
-        recording.run(sql, parse(params) as SqlParams, this.#clock.wallMs(), rowsMax),
-      );
+      const timeMs = this.#clock.wallMs() + clockOffsetMs;
+      return stringify(recording.run(sql, parse(params) as SqlParams, timeMs, rowsMax));
     } catch (error) {
       const rejection = this.#toFailure(error);
       const hasEnded = !connection.inTransaction;
       if (hasEnded) this.discard();
       return { ...rejection, hasEnded };
     }
+  }
+
+  #open(
+    { id, state, zone = UNKNOWN_ZONE }: LocalBegin | BeginRequest,
+    clockOffsetMs?: number,
+  ): number {
+    const { metadata, executor } = this.#applier;
+    checkNoUpload({ ...metadata }, this.#clock.wallMs() + (clockOffsetMs ?? 0));
+    this.#start();
+    this.#changeCount = executor.changeCount;
+    const { commandIndex } = metadata;
+    const recording = this.#newRecording(zone, state);
+    this.#transaction = { id, recording, commandIndex, clockOffsetMs, shared: executor.session };
+    executor.assume(state);
+    return commandIndex;
+  }
+
+  /** Makes a follower's transaction the open one. Its commit repeats the statements, in `#resume`. */
+  #takeOver(id: string, { body, chunk }: SqliteCommand): void {
+    const execution = body[0] === "commit" && chunk ? decodeExecution(chunk)?.execution : undefined;
+    if (execution?.transcript?.state === undefined) return;
+    const { executor } = this.#applier;
+    this.#applier.rollBack();
+    this.#changeCount = executor.changeCount;
+    const recording = Recording.restore(executor, execution.transcript, execution);
+    const { index: commandIndex } = execution;
+    const shared = executor.session;
+    this.#transaction = { id, recording, commandIndex, clockOffsetMs: undefined, shared };
   }
 
   #start(): void {
@@ -218,7 +273,7 @@ export class Speculation {
   #resume(): OpenTransaction {
     const { connection, executor, metadata } = this.#applier;
     const open = this.#transaction;
-    if (open?.commandIndex !== metadata.commandIndex) throw lostTransaction();
+    if (!open || !LOCAL_RULES.mayContinue(metadata, open.commandIndex)) throw lostTransaction();
     if (connection.inTransaction) return open;
     const { transcript, checksum } = open.recording;
     this.#applier.begin();
@@ -311,7 +366,10 @@ export class Speculation {
     const { recording, shared } = this.#resume();
     this.#transaction = undefined;
     this.#applier.executor.session = shared;
-    return this.#succeed(proposal, stringify(result), recording);
+    // The entry has the transcript once.
+    const { command } = proposal;
+    const logged = command.chunk ? withBody(command, command.body) : command;
+    return this.#succeed({ ...proposal, command: logged }, stringify(result), recording);
   }
 
   #batch(proposal: Proposal, batch: Batch, recording: Recording): Executed {

@@ -37,6 +37,7 @@ import {
 } from "../files.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { createInternalTables, formatOf, type Metadata, readMetadata } from "../metadata.js";
+import { StatementCounter } from "../statement-counter.js";
 import { Applier } from "./applier.js";
 import { assemble } from "./assemble.js";
 import type { WriterCallbacks } from "./callbacks.js";
@@ -67,9 +68,11 @@ export interface WriterStatus
 
 /** Owns the only connection that writes the replica's file. Commits are not synced: the log is. */
 export class Writer {
+  readonly engine = `SQLite ${libraryVersion()}`;
+  readonly statements = new StatementCounter();
   readonly #deps: WriterDeps;
   #connection: Connection;
-  readonly #engine: Pick<Evidence, "engine"> = { engine: `SQLite ${libraryVersion()}` };
+  readonly #engine: Pick<Evidence, "engine"> = { engine: this.engine };
   #files: OpenFiles;
   #applier: Applier;
   #speculation: Speculation | undefined;
@@ -88,6 +91,11 @@ export class Writer {
     this.#files = new OpenFiles(deps.file);
     this.#applier = this.#newApplier();
     this.#position = this.#applier.committed;
+  }
+
+  /** The id of the open transaction, if its statements bypass the write gate. */
+  get localId(): string | undefined {
+    return this.#speculation?.localId;
   }
 
   status(): WriterStatus {
@@ -154,7 +162,7 @@ export class Writer {
       const error = this.#recover(thrown);
       if (this.#failure !== undefined) throw error;
       const message =
-        "the write was not applied, because the leader's disk is full: free some space";
+        "the write was not applied, because the disk of the node that ran it is full: free some space";
       throw new ReplicationError("OVERLOADED", message, { retryAfterMs: SQLITE_LIMITS.retryMs });
     }
   }

@@ -5,12 +5,13 @@ import type { Socket } from "node:net";
 import path from "node:path";
 import { deferred, once } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import { localSocket } from "../../data-dir/layout.js";
+import { localSocket, pipeDirectory } from "../../data-dir/layout.js";
 import { reportApplication } from "../../replication/client/application-status.js";
 import { listenLocal } from "../../runtime/node/local-socket.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import type { SqliteNode } from "../../sqlite/database.js";
 import { fileForms } from "../../sqlite/drivers/link/frames.js";
+import { Pipes } from "../../sqlite/drivers/pipe/pipes.js";
 import type { ReadRule } from "../../sqlite/drivers/protocol.js";
 import { LocalClients } from "../../sqlite/drivers/server/clients.js";
 import { serveSocket } from "../../sqlite/drivers/server/serve-socket.js";
@@ -87,7 +88,11 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   );
   if (endpoint && !definition.isTrial) recordApplicationFile(location.dataDir, location.file);
   const { status } = endpoint ?? {};
-  const service = new DriverService({ ...deps, ...readsOf(deps), status });
+  const directory = path.resolve(pipeDirectory(config));
+  const pipes =
+    endpoint &&
+    new Pipes({ ...deps, directory, writer: machine.writerCalls, random: systemRandom });
+  const service = new DriverService({ ...deps, ...readsOf(deps), status, pipes });
   const clients: LocalClients = new LocalClients({
     ...node.connectionDeps,
     env: clientVariables(location),

@@ -16,6 +16,7 @@ import {
 import { connectToNode } from "../../sqlite/drivers/link/socket-connection.js";
 import type { DriverCall } from "../../sqlite/drivers/protocol.js";
 import { invalid } from "../../sqlite/errors.js";
+import { NO_RESPONSE } from "../../sqlite/remote/protocol.js";
 import { requestNodeFromMainThread } from "./preload/main-thread-node.js";
 import type { DriversRole, Post, RunningRole } from "./thread-messages.js";
 
@@ -48,7 +49,7 @@ export function serveDrivers(role: DriversRole, post: Post): RunningRole {
       const isOpen = Number(message.method === "open");
       opens += isOpen;
       void link.call(message.method as DriverCall[0], message.args).then((response) => {
-        post({ kind: "response", id: message.id, ...response });
+        if (message.id !== NO_RESPONSE) post({ kind: "response", id: message.id, ...response });
         // A failed start rejects the open and ends the connection in one turn, in either order.
         if (isOpen) systemTimers.soon(() => (opens -= 1));
       });

@@ -1,12 +1,11 @@
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
 import { once } from "../../base/index.js";
-import { sqliteFile } from "../../data-dir/layout.js";
+import { pipeDirectory, sqliteFile } from "../../data-dir/layout.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { withoutPreloads } from "../../runtime/node/without-preloads.js";
 import { DriverNode } from "../../sqlite/drivers/node.js";
-import { DRIVERS } from "../../sqlite/remote/protocol.js";
 import { StatusView } from "../../sqlite/remote/read-status.js";
 import type { ApplicationSettings } from "./application-settings.js";
 import type { NodeLocation } from "./preload/client-variables.js";
@@ -37,25 +36,26 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
   const { dataDir, file, launch, logger, settings } = options;
   const host = settings && packSettings(settings);
   const role = { kind: "drivers", dataDir, file, launch, isMainThread, host } as const;
-  const { worker, client } = startNodeThread(role, logger, withoutPreloads());
+  // The writer's thread inherits this option, and needs it for its pipes.
+  const threadOptions = { ...withoutPreloads(), trackUnmanagedFds: !(host && isMainThread) };
+  const { worker, client } = startNodeThread(role, logger, threadOptions);
   worker.unref();
   const node = new DriverNode({
     client,
     onOpened: options.onOpened,
     path: path.resolve(sqliteFile({ dataDir })),
+    pipeDirectory: path.resolve(pipeDirectory({ dataDir })),
     clock: systemClock,
     openStatus: () => new StatusView(dataDir),
   });
-  const notify = (method: "alive" | "listening"): void =>
-    client.post({ kind: "call", id: client.nextId(), target: DRIVERS, method, args: [] });
   client.onOther = ({ kind }) => {
     if (kind === "hosting") options.onHosting?.();
     // A blocked thread reads this message too, but runs the callback only when it has yielded.
-    else if (kind === "probe") void Promise.resolve().then(() => notify("alive"));
+    else if (kind === "probe") void Promise.resolve().then(() => node.tell("alive", []));
   };
   return {
     node,
-    onListening: () => notify("listening"),
+    onListening: () => node.tell("listening", []),
     close: once(() => node.run(node.stop())),
     closeBlocking: () => node.block(node.stop()),
   };

@@ -53,6 +53,10 @@ it("a handle outlives its leader, and no statement of a lost transaction takes e
   const increment = db.prepare(INCREMENT);
   db.exec(`SAVEPOINT outermost; ${INCREMENT}`);
   await others[0].kill();
+  // Its statements run on this node, which learns of the loss from the next leader.
+  await promised(second, "get", "SELECT n FROM t");
+  await others[1].call("execute", "UPDATE t SET n = n");
+  await promised(second, "get", "SELECT n FROM t");
   for (const statement of [() => increment.run(), () => increment.run(), () => counter(db)])
     expect(statement).toThrow(LOST);
   expect(db.inTransaction).toBe(true);

@@ -51,7 +51,7 @@ it("both drivers edit the schema and write local times through a follower", asyn
   vi.stubEnv("TZ", "CET-1");
   expect(() => db.prepare(`INSERT INTO t (c) VALUES (${LOCAL})`).run()).toThrow("TZ=UTC");
   const read = db.transaction(() => db.prepare(`SELECT ${LOCAL}`).pluck().get());
-  expect(read.immediate).toThrow("the same TZ on every member");
+  expect(read.immediate()).toBe("2020-06-01 13:00:00");
   vi.stubEnv("TZ", TOKYO);
   expect(read.immediate()).toBe("2020-06-01 21:00:00");
 

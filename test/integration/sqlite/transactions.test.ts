@@ -137,6 +137,10 @@ it.each(["raft", "ha_standby"] as const)(
     await lost.execute("BEGIN");
     await lost.execute("DELETE FROM n");
     await admin.transferLeadership();
+    await until(
+      "the follower knows the new leader",
+      async () => ![null, admin.nodeId()].includes(follower.replicator.leaderId()),
+    );
     for (const sql of ["DELETE FROM r", "DELETE FROM r", "COMMIT"])
       await expect(lost.execute(sql)).rejects.toMatchObject({ code: "SQLITE_ABORT_ROLLBACK" });
     await lost.execute("ROLLBACK");

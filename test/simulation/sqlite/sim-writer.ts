@@ -1,6 +1,9 @@
 import { EventEmitter } from "node:events";
+import { appendFileSync, writeFileSync } from "node:fs";
 import type { MessagePort } from "node:worker_threads";
 import { crc32 } from "node:zlib";
+import Database from "better-sqlite3";
+import type { Position } from "../../../pkg/base/index.js";
 import type { Entry, StateMachine } from "../../../pkg/replication/ports/index.js";
 import { VERIFY_LIMITS } from "../../../pkg/replication/verification/core/limits.js";
 import { delay, silentLogger } from "../../../pkg/runtime/index.js";
@@ -10,8 +13,14 @@ import { gateHandlers } from "../../../pkg/sqlite/handlers.js";
 import { ReaderPool } from "../../../pkg/sqlite/session/reader-pool.js";
 import { stringify } from "../../../pkg/sqlite/values.js";
 import { Executor } from "../../../pkg/sqlite/writer/executor.js";
+import { localHandlers } from "../../../pkg/sqlite/writer/local-transactions.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
-import { type CallPort, serveCalls } from "../../../pkg/threads/thread-calls.js";
+import {
+  type CallPort,
+  connectCalls,
+  type Handlers,
+  serveCalls,
+} from "../../../pkg/threads/thread-calls.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
 /** A statement that takes this much virtual time, whenever a writer executes it. */
@@ -20,9 +29,11 @@ export const taking = (ms: number, sql: string): string => `${sql} /* takes ${ms
 /** The real writer on a real file. A queue in virtual time stands for its thread. */
 export class SimWriter implements StateMachine {
   readonly gatePort: MessagePort;
+  readonly calls;
+  restores = 0;
   readonly readers: ReaderPool;
   readonly applyTimer: ApplyTimer;
-  readonly #writer: Writer;
+  readonly writer: Writer;
   #last: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
@@ -33,30 +44,49 @@ export class SimWriter implements StateMachine {
     const callbacks = {
       logger: silentLogger,
       callFunction: unsupported,
-      withoutReaders: unsupported,
+      withoutReaders: (replace) => {
+        this.readers.closeAll();
+        replace();
+      },
       onModified: unsupported,
     };
-    this.#writer = new Writer({ ...system, file, newestVersion: 1, callbacks });
+    this.writer = new Writer({ ...system, file, newestVersion: 1, callbacks });
     this.applyTimer = new ApplyTimer(system.clock);
     this.readers = new ReaderPool(file);
-    const [gate, own] = channel();
-    const handlers = Object.entries(gateHandlers(this.#writer)).map(([name, handler]) => [
-      name,
-      (...args: unknown[]) => this.#inThread(() => Reflect.apply(handler, undefined, args)),
-    ]);
-    serveCalls(own, Object.fromEntries(handlers));
-    this.gatePort = gate as MessagePort;
+    this.gatePort = this.#serve(gateHandlers(this.writer)) as MessagePort;
+    this.calls = connectCalls(this.#serve(localHandlers(() => this.writer)));
+  }
+
+  get statements() {
+    return this.writer.statements;
   }
 
   applyBatch = (entries: readonly Entry[]) =>
-    this.applyTimer.measure(this.#inThread(() => this.#writer.applyBatch(entries, () => {})));
-  format = () => this.#writer.status().format;
-  lastTimestampMs = () => this.#writer.status().timestampMs;
-  getWALPosition = () => this.#writer.status().position;
+    this.applyTimer.measure(this.#inThread(() => this.writer.applyBatch(entries, () => {})));
+  format = () => this.writer.status().format;
+  lastTimestampMs = () => this.writer.status().timestampMs;
+  getWALPosition = () => this.writer.status().position;
   durablePosition = this.getWALPosition;
   flush = this.getWALPosition;
-  snapshot = unsupported;
-  restore = unsupported;
+
+  snapshot() {
+    const position = this.getWALPosition();
+    const reader = new Database(this.file, { readonly: true });
+    const bytes = reader.serialize();
+    reader.close();
+    async function* chunks() {
+      yield bytes;
+    }
+    return { position, sizeBytes: bytes.length, chunks, close: async () => {} };
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>, expected?: Position) {
+    const received = `${this.file}.received`;
+    writeFileSync(received, "");
+    for await (const chunk of chunks) appendFileSync(received, chunk);
+    this.restores += 1;
+    return this.#inThread(() => this.writer.restore(received, expected).position);
+  }
 
   digest() {
     const shards = new Array(VERIFY_LIMITS.shards).fill(crc32(stringify(contentOf(this.file))));
@@ -67,7 +97,17 @@ export class SimWriter implements StateMachine {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.readers.closeAll();
-    this.#writer.close();
+    this.writer.close();
+  }
+
+  #serve(handlers: Handlers): CallPort {
+    const [other, own] = channel();
+    const queued = Object.entries(handlers).map(([name, handler]) => [
+      name,
+      (...args: unknown[]) => this.#inThread(() => Reflect.apply(handler, undefined, args)),
+    ]);
+    serveCalls(own, Object.fromEntries(queued));
+    return other;
   }
 
   #inThread<T>(work: () => T): Promise<T> {
@@ -75,6 +115,7 @@ export class SimWriter implements StateMachine {
     const result = this.#last.then(async () => {
       await delay(timers, random.below(3));
       const { run } = Executor.prototype;
+      const before = this.statements.value;
       let ms = 0;
       Executor.prototype.run = function (info, ...rest) {
         ms += Number(/takes (\d+)/.exec(info.sql)?.[1] ?? 0);
@@ -84,7 +125,11 @@ export class SimWriter implements StateMachine {
         return work();
       } finally {
         Executor.prototype.run = run;
+        // A local statement still counts as running.
+        const running = Number(ms > 0 && this.statements.value !== before);
+        this.statements.memory[0] -= running;
         if (ms > 0) await delay(timers, ms);
+        this.statements.memory[0] += running;
       }
     });
     this.#last = result.catch(() => {});
@@ -102,5 +147,5 @@ function channel(): CallPort[] {
 }
 
 function unsupported(): never {
-  throw new Error("the simulated writer has no functions, snapshots or other programs");
+  throw new Error("the simulated writer has no functions or other programs");
 }

@@ -12,6 +12,7 @@ import { libraryVersion } from "../../../pkg/sqlite/connection.js";
 import { Sender } from "../../../pkg/sqlite/sender.js";
 import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
 import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.js";
+import { LocalWriter } from "../../../pkg/sqlite/session/local-writer.js";
 import type { ConnectionOptions } from "../../../pkg/sqlite/session/types.js";
 import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
@@ -34,6 +35,7 @@ export class SqliteMember extends SimNode {
   writer!: SimWriter;
   readonly events: string[] = [];
   #sender!: Sender;
+  #localWriter!: LocalWriter;
 
   constructor(
     name: string,
@@ -54,6 +56,9 @@ export class SqliteMember extends SimNode {
     this.replicator = this.open(configOf(env), this.writer, options);
     const header = commandHeader(system.random.bytes(16), libraryVersion());
     this.#sender = new Sender(this.replicator, header);
+    const { calls, statements, getWALPosition: position } = this.writer;
+    const { replicator } = this;
+    this.#localWriter = new LocalWriter({ ...system, replicator, calls, statements, position });
     return this.replicator.start();
   }
 
@@ -74,6 +79,7 @@ export class SqliteMember extends SimNode {
       ...writer.system,
       replicator,
       sender: this.#sender,
+      localWriter: this.#localWriter,
       commitTimeoutMs: 5_000,
       applyingMs: () => writer.applyTimer.applyingMs,
       withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),

@@ -70,6 +70,8 @@ export class SteppedGate {
   /** The nodes to which the leader has an open connection. Remote requests come from `b`. */
   readonly connected = new Set(["b"]);
   lastResponse: unknown;
+  allowsLocal = true;
+  runningStatement: number | undefined;
   readonly #options: GateOptions;
   readonly #state = initialState();
   readonly #requestIds: string[] = [];
@@ -133,8 +135,8 @@ export class SteppedGate {
     });
   }
 
-  begin(id: string, { waitMs = 100_000, isRemote = true } = {}): string[] {
-    return this.request("begin", id, { waitMs, timeoutMs: 0 }, isRemote);
+  begin(id: string, { waitMs = 100_000, isRemote = true, isLocal = false } = {}): string[] {
+    return this.request("begin", id, { waitMs, timeoutMs: 0, isLocal }, isRemote);
   }
 
   statement(id: string): string[] {
@@ -159,7 +161,16 @@ export class SteppedGate {
 
   #newStep(): GateStep {
     const { nowMs, lastIndex, appliedIndex, executesFirst } = this;
-    const node = { nowMs, lastIndex, appliedIndex, executesFirst, view: this.view as CoreView };
+    const { allowsLocal, runningStatement } = this;
+    const node = {
+      nowMs,
+      lastIndex,
+      appliedIndex,
+      executesFirst,
+      allowsLocal,
+      runningStatement,
+      view: this.view as CoreView,
+    };
     const isConnected = (id: string) => this.connected.has(id);
     return { ...node, isConnected, options: this.#options, state: this.#state, effects: [] };
   }

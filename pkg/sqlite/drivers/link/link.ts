@@ -102,8 +102,9 @@ export class DriverLink {
     const id = args[0] as number;
     if (method === "execute" || method === "describe" || method === "confirm")
       return this.#callSession(method, args);
-    if (method === "close" || method === "alive") {
+    if (NOT_REPEATED.includes(method)) {
       if (method === "close") this.#handles.delete(id);
+      if (method === "endRead") endTransaction(this.#handles.get(id));
       if (this.#phase.name === "connected") await this.#phase.connection.call(method, args);
       return {};
     }
@@ -232,6 +233,15 @@ export class DriverLink {
 
 const NEW_STATE: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
 
+/** These have nothing to do on a new node. */
+const NOT_REPEATED: readonly DriverCall[0][] = ["close", "alive", "markRead", "endRead"];
+
+function endTransaction(handle: Handle | undefined): void {
+  if (handle === undefined) return;
+  handle.state = { ...handle.state, transaction: "none" };
+  handle.saved &&= { ...handle.saved, transaction: undefined };
+}
+
 /** @returns false if this connection is lost too */
 async function reopen(id: number, handle: Handle, connection: NodeConnection): Promise<boolean> {
   const options = { ...handle.options, mustExist: false };
@@ -252,8 +262,12 @@ function withoutNode(
   const kind = parseControl(sql)?.kind;
   const wasOpen = handle.state.transaction !== "none";
   const ends = kind === "commit" || kind === "rollback";
-  if (ends && handle.saved) handle.saved = { ...handle.saved, transaction: undefined };
-  handle.state = { ...handle.state, transaction: wasOpen && !ends ? "failed" : "none" };
+  if (ends) endTransaction(handle);
+  handle.state = {
+    ...handle.state,
+    direct: undefined,
+    transaction: wasOpen && !ends ? "failed" : "none",
+  };
   const { state } = handle;
   if (wasOpen && (kind === "rollback" || kind === "rollback to"))
     return { value: { ...state, columns: [], rows: [] }, state };

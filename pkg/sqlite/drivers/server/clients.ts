@@ -2,6 +2,7 @@ import { once } from "../../../base/index.js";
 import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import { invalid } from "../../errors.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
+import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
 import type { DriverCall } from "../protocol.js";
@@ -39,6 +40,7 @@ export interface Client {
 
 interface ClientsDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly random: Random;
+  readonly localWriter: Pick<LocalWriter, "statements">;
   /** The variables of every launch. */
   readonly env: Readonly<Record<string, string>>;
   serverDeps(isInProcess: boolean): ServerDeps;
@@ -47,6 +49,7 @@ interface ClientsDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
 interface Entry extends Client {
   readonly hello: Hello;
   readonly peer: ClientPeer;
+  readonly server: DriverServer;
   isListening: boolean;
   /** Probes in a row that it has not answered. */
   missedProbes: number;
@@ -61,6 +64,8 @@ export class LocalClients {
   readonly #entries = new Set<Entry>();
   readonly #launches = new Map<string, { launch: Launch; write: ServerDeps["write"] }>();
   #cancelProbes: Cancel | undefined;
+  /** The writer's statement at the last probe. */
+  #lastRunning: number | undefined;
 
   constructor(deps: ClientsDeps) {
     this.#deps = deps;
@@ -90,11 +95,12 @@ export class LocalClients {
     const entry: Entry = {
       hello,
       peer,
+      server,
       isListening: false,
       missedProbes: 0,
       calls: 0,
       hasNewCall: false,
-      call: (method, args) => respond(entry, server, method, args),
+      call: (method, args) => respond(entry, method, args),
       close: once(() => server.closeAll().finally(() => this.#entries.delete(entry))),
     };
     this.#entries.add(entry);
@@ -134,9 +140,13 @@ export class LocalClients {
   /** Counted in timer intervals, so that a pause of this thread does not look like a blocked client. */
   #scheduleProbes(): void {
     this.#cancelProbes = this.#deps.timers.after(DRIVER_LIMITS.probeMs, () => {
+      const { running } = this.#deps.localWriter.statements;
+      const hasLongStatement = running !== undefined && running === this.#lastRunning;
+      this.#lastRunning = running;
       for (const entry of this.#entries) {
         if (!entry.hello.isMainThread) continue;
-        const waitsForNode = entry.calls > 0 && !entry.hasNewCall;
+        const hasLongCall = entry.calls > 0 && !entry.hasNewCall;
+        const waitsForNode = hasLongCall || (hasLongStatement && entry.server.isDirect);
         entry.hasNewCall = false;
         if (entry.missedProbes === 0) entry.peer.notify("probe");
         if (entry.missedProbes === 0 || !waitsForNode) entry.missedProbes += 1;
@@ -146,11 +156,8 @@ export class LocalClients {
   }
 }
 
-async function respond(
-  entry: Entry,
-  server: DriverServer,
-  ...[method, args]: DriverCall
-): Promise<Response> {
+async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Response> {
+  const { server } = entry;
   if (method === "alive") entry.missedProbes = 0;
   if (method === "listening") entry.isListening = true;
   if (method === "alive" || method === "listening" || method === "stop") return {};

@@ -2,6 +2,7 @@ import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
 import type { ConnectionOptions } from "../../session/types.js";
 import { closedError } from "../../thread.js";
+import type { Pipe, Pipes } from "../pipe/pipes.js";
 import type {
   DriverCalls,
   DriverPass,
@@ -23,6 +24,7 @@ export interface ServerDeps {
   passBarrier(needsMemory: boolean, level: "LEADER" | undefined): Promise<DriverPass>;
   /** Called before the client learns the result of a statement. */
   afterStatement(): void;
+  readonly pipes?: Pick<Pipes, "create"> | undefined;
 }
 
 /** In the node's thread: serves the handles of one thread of the application. */
@@ -30,11 +32,17 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
   readonly #deps: ServerDeps;
   readonly #lock: ThreadLock;
   readonly #sessions = new Map<number, DriverSession>();
+  #pipe: Pipe | undefined;
   #isClosed = false;
 
   constructor(deps: ServerDeps) {
     this.#deps = deps;
     this.#lock = new ThreadLock(deps.connectionDeps);
+  }
+
+  /** Whether the client may be waiting for a statement that it has sent through its pipe. */
+  get isDirect(): boolean {
+    return [...this.#sessions.values()].some((session) => session.isDirect);
   }
 
   async open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void> {
@@ -65,6 +73,14 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     return this.#session(handle).confirm();
   }
 
+  markRead(handle: number): void {
+    this.#sessions.get(handle)?.markRead();
+  }
+
+  endRead(handle: number): void {
+    this.#sessions.get(handle)?.endRead();
+  }
+
   describe(handle: number, sql: string): Promise<SessionResponse> {
     return this.#session(handle).describe(sql);
   }
@@ -81,8 +97,17 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     return acrossOutage(deps, mayWait, () => whileApplying(deps, mayWait, pass));
   }
 
+  async pipe(): Promise<string | undefined> {
+    const created = await this.#deps.pipes?.create();
+    this.#pipe?.close();
+    this.#pipe = created;
+    if (this.#isClosed) created?.close();
+    return this.#isClosed ? undefined : created?.name;
+  }
+
   async closeAll(): Promise<void> {
     this.#isClosed = true;
+    this.#pipe?.close();
     await Promise.all([...this.#sessions.keys()].map((handle) => this.close(handle)));
   }
 

@@ -16,6 +16,7 @@ interface ServiceDeps {
   readonly rule: ReadRule;
   /** Undefined if no other process can reach the node. */
   readonly status: ReadStatus | undefined;
+  readonly pipes: ServerDeps["pipes"];
   /** A barrier in addition to that of the read level. */
   readonly beforeRead: (() => Promise<void>) | undefined;
 }
@@ -50,6 +51,7 @@ export class DriverService {
   serverDeps(isInProcess: boolean): ServerDeps {
     return {
       connectionDeps: this.#connectionDeps,
+      pipes: this.#deps.pipes,
       beforeOpen: (options) => this.#beforeOpen(options),
       passBarrier: (needsMemory, level) =>
         isInProcess ? this.#passInMemory(needsMemory, level) : this.#passInFile(level),

@@ -5,7 +5,12 @@ import { toFailure } from "../../remote/protocol.js";
 import { ReplicatedConnection } from "../../session/connection.js";
 import { type Control, parseControl } from "../../session/control.js";
 import type { ConnectionDeps } from "../../session/deps.js";
-import type { ConnectionOptions, ConnectionResult, SavedTransaction } from "../../session/types.js";
+import type {
+  ConnectionOptions,
+  ConnectionResult,
+  DirectProgress,
+  SavedTransaction,
+} from "../../session/types.js";
 import { classify } from "../../sql/classify.js";
 import { hasWritingCall } from "../../sql/writing-call.js";
 import type { TimeZone } from "../../time-zone.js";
@@ -22,6 +27,9 @@ import { acrossOutage, isRefusal } from "./outage.js";
 import { hasCommitted } from "./resolve-commit.js";
 import type { LockHolder, ThreadLock } from "./thread-lock.js";
 
+const NO_RESULT: ConnectionResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0n };
+const always = (): boolean => true;
+
 /** In the node's thread: the connection of one handle, which sends one call at a time. */
 export class DriverSession implements LockHolder {
   /** Identifies the next statement, if the client chooses the request ids. */
@@ -36,6 +44,7 @@ export class DriverSession implements LockHolder {
   /** Undefined during a call. */
   #idleSinceMs: number | undefined;
   #yielding: Promise<void> | undefined;
+  #ending: Promise<void> | undefined;
 
   constructor(
     deps: ConnectionDeps,
@@ -61,14 +70,20 @@ export class DriverSession implements LockHolder {
     params: SqlParams,
     zone?: TimeZone,
     rowsMax?: number,
+    progress?: DirectProgress,
   ): Promise<SessionResponse> {
     this.#connection.zone = zone;
+    this.#connection.continueAfter(progress);
     const { request } = this;
     return this.#respond(() =>
       request?.isRepeated
         ? this.#repeat(sql, params, request, rowsMax)
         : this.#execute(sql, params, rowsMax),
     );
+  }
+
+  get isDirect(): boolean {
+    return this.#connection.direct !== undefined;
   }
 
   save(): SavedSession {
@@ -85,13 +100,25 @@ export class DriverSession implements LockHolder {
   confirm(): Promise<SessionResponse> {
     return this.#respond(async () => {
       this.#early &&= { hasRead: true };
-      await acrossOutage(
-        this.#deps,
-        () => true,
-        () => this.#connection.confirmLock(),
-      );
-      return { columns: [], rows: [], changes: 0, lastInsertRowid: 0n };
+      await acrossOutage(this.#deps, always, () => this.#connection.confirmLock());
+      return NO_RESULT;
     });
+  }
+
+  /** This and `endRead` take effect at once, because the client does not wait for a response. */
+  markRead(): void {
+    this.#early &&= { hasRead: true };
+    this.#connection.markConfirmed();
+    this.#idleSinceMs = this.#deps.clock.monotonicMs();
+  }
+
+  endRead(): void {
+    const end = (): void => {
+      this.#connection.rollBackNow();
+      this.#releaseIfUnused();
+    };
+    if (this.#yielding === undefined) end();
+    else this.#ending = this.#yielding.then(end);
   }
 
   describe(sql: string): Promise<SessionResponse> {
@@ -117,7 +144,7 @@ export class DriverSession implements LockHolder {
 
   async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
     this.#idleSinceMs = undefined;
-    await this.#yielding;
+    await (this.#yielding ?? this.#ending);
     try {
       return { value: await run(), state: this.#state() };
     } catch (error) {
@@ -182,9 +209,9 @@ export class DriverSession implements LockHolder {
   async #beginWithLock(): Promise<ConnectionResult> {
     await this.#lock.acquire(this, 0, false);
     try {
-      const result = await this.#run("BEGIN IMMEDIATE", []);
+      await acrossOutage(this.#deps, always, () => this.#connection.beginLazily());
       this.#early = { hasRead: false };
-      return result;
+      return NO_RESULT;
     } catch {
       // A plain BEGIN cannot fail in SQLite, and libraries do not recover if it does. The first
       // statement that needs the lock or the cluster reports the cause.
@@ -226,6 +253,7 @@ export class DriverSession implements LockHolder {
       transaction: isAutocommit ? "none" : open,
       lockIndex,
       isYieldable: this.#early !== undefined,
+      direct: this.#early === undefined ? this.#connection.direct : undefined,
       changes,
       lastInsertRowid: BigInt(lastInsertRowid),
     };

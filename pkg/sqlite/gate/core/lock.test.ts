@@ -1,11 +1,13 @@
 import { describe, expect, it } from "vitest";
 import {
   APPLIED,
+  APPLY_TIMEOUT_MS,
   command,
   executing,
   inFlight,
   locked,
   marker,
+  SteppedGate,
 } from "../../../../test/support/sqlite/stepped-gate.js";
 import type { NodeId } from "../../../base/index.js";
 import { FULL_SUFFIX } from "../../../replication/verification/wire.js";
@@ -250,5 +252,60 @@ describe("a planned change of leader", () => {
     gate.input({ kind: "handover", ticket: 9 });
     expect(gate.after(3_999, "lock")).toEqual([]);
     expect(gate.after(1, "lock")).toEqual(["hand_over"]);
+  });
+});
+
+describe("a local transaction", () => {
+  function granted({ isRemote = true } = {}) {
+    const gate = new SteppedGate();
+    expect(gate.begin("tx", { isLocal: true, isRemote })).toEqual(["grant"]);
+    return gate;
+  }
+
+  it("runs on the leader below the format level that has them", () => {
+    const gate = new SteppedGate();
+    gate.allowsLocal = false;
+    expect(gate.begin("tx", { isLocal: true })).toEqual(["begin tx"]);
+  });
+
+  it("can move to the leader's writer once, and sends statements only then", () => {
+    const gate = granted();
+    expect(gate.statement("tx")).toEqual(["tx: CONFLICT"]);
+    expect(gate.request("open", "other")).toEqual(["other: CONFLICT"]);
+    expect(gate.request("open", "tx")).toEqual(["begin tx"]);
+    gate.served();
+    expect(gate.request("open", "tx")).toEqual(["tx: CONFLICT"]);
+    expect(gate.statement("tx")).toEqual(["statement tx"]);
+  });
+
+  it("ends without a call to the writer if it has not begun on one", () => {
+    expect(granted().request("rollback", "tx", { isUnused: true })).toEqual(["tx: null"]);
+    expect(granted().request("rollback", "tx")).toEqual(["discard", "tx: null"]);
+  });
+
+  it("LT-3 is idle unless its keepalives report statements", () => {
+    const gate = granted();
+    gate.after(idleMs - 1, "lock");
+    gate.request("keepalive", "tx", { statements: 7 });
+    expect(gate.after(idleMs - 1, "lock")).toEqual([]);
+    expect(gate.status()).toMatchObject({ holder: { statements: 7 } });
+    gate.request("keepalive", "tx");
+    expect(gate.after(1, "lock")).toEqual(["discard"]);
+    expect(gate.request("rollback", "tx")).toEqual(["tx: it was idle for 60 s"]);
+  });
+
+  it("LT-3 stalls the writer, which is tolerated only while it has the lock", () => {
+    const gate = granted({ isRemote: false });
+    gate.runningStatement = 1;
+    gate.after(0, "tick");
+    gate.nowMs += APPLY_TIMEOUT_MS;
+    gate.request("keepalive", "tx", { statements: 0 }, false);
+    expect(gate.after(0, "tick")).toEqual(["stalled"]);
+    expect(gate.toleratesStall).toBe(true);
+    gate.request("rollback", "tx");
+    expect(gate.toleratesStall).toBe(false);
+    expect(gate.admit("a")).toEqual([]);
+    gate.runningStatement = undefined;
+    expect(gate.after(50, "lock")).toEqual(["execute a"]);
   });
 });

@@ -21,7 +21,10 @@ export function grant(step: GateStep): void {
   invariant(waiter !== undefined && state.holder === undefined, "a waiter gets a free lock");
   invariant(isLogApplied(step), "a transaction begins on the applied log");
   state.waiters.delete(waiter.request.id);
+  const { ticket, request, isRemote } = waiter;
+  const isLocal = step.allowsLocal && request.isLocal === true;
   state.holder = {
+    isLocal,
     grantedMs: nowMs,
     activeMs: nowMs,
     statements: 0,
@@ -29,7 +32,8 @@ export function grant(step: GateStep): void {
     ...waiter,
   };
   state.totals.grants += 1;
-  serve(step, waiter.ticket, waiter.request);
+  if (isLocal) step.effects.push({ kind: "grant", ticket, isRemote });
+  else serve(step, ticket, request);
 }
 
 export function serve(
@@ -44,13 +48,19 @@ export function serve(
   effects.push({ kind: "serve", request });
 }
 
+export function markActive({ state, nowMs }: GateStep): void {
+  if (state.holder === undefined) return;
+  state.holder.activeMs = nowMs;
+  state.holder.isContended = state.waiters.size > 0;
+}
+
 /** Rolls back whatever the writer has executed and the log does not have, and frees the lock. */
 export function discard({ state, effects }: GateStep, cause?: string): void {
   const { holder, losses } = state;
   if (holder !== undefined && cause !== undefined) losses.set(holder.request.id, cause);
   if (losses.size > SQLITE_LIMITS.lossesKept) losses.delete(losses.keys().next().value as string);
   state.holder = undefined;
-  effects.push({ kind: "discard" });
+  effects.push({ kind: "discard", transaction: holder?.request.id });
 }
 
 export function refuseWaiter(
@@ -62,13 +72,14 @@ export function refuseWaiter(
   effects.push({ kind: "respond", ticket, response });
 }
 
-export function rollBack(step: GateStep, id: string): void {
+export function rollBack(step: GateStep, id: string, isUnused = false): void {
   const { waiters, holder } = step.state;
   const waiter = waiters.get(id);
   if (waiter) refuseWaiter(step, waiter, lostTransaction("its connection was closed"));
   // A commit whose client has timed out may still be queued.
-  if (holder?.request.id === id && !hasQueuedCommit(step, holder))
-    discard(step, "its connection or an administrator ended it");
+  if (holder?.request.id !== id || hasQueuedCommit(step, holder)) return;
+  if (isUnused && holder.isLocal) step.state.holder = undefined;
+  else discard(step, "its connection or an administrator ended it");
 }
 
 function hasQueuedCommit({ state }: GateStep, { request }: Holder): boolean {

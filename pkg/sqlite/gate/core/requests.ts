@@ -3,7 +3,7 @@
 import type { JsonValue } from "../../../base/index.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 import { lockedError, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
-import { lockStatus, rollBack, serve } from "./lock.js";
+import { lockStatus, markActive, rollBack, serve } from "./lock.js";
 import { leads } from "./rules.js";
 import type { GateInput, GateStep, Queued, Waiter } from "./state.js";
 
@@ -19,12 +19,14 @@ export function onRequest(
     connectedNode: from !== undefined && step.isConnected(from) ? from : undefined,
     closedMs: undefined,
   };
-  if ("sql" in request) {
-    if (holder?.request.id !== request.id || state.writer.name !== "idle")
+  if ("sql" in request || request.kind === "open") {
+    const isOpen = request.kind === "open";
+    const isHolder = holder?.request.id === request.id && holder.isLocal === isOpen;
+    if (!isHolder || state.writer.name !== "idle")
       return lostTransaction(state.losses.get(request.id));
-    Object.assign(holder, contact);
-    holder.statements += 1;
-    serve(step, ticket, request);
+    Object.assign(holder, contact, { isLocal: false });
+    holder.statements += Number(!isOpen);
+    serve(step, ticket, request.kind === "open" ? holder.request : request);
     return undefined;
   }
   switch (request.kind) {
@@ -40,12 +42,18 @@ export function onRequest(
       });
       if (holder !== undefined) holder.isContended = true;
       return undefined;
-    case "rollback":
-      rollBack(step, request.id);
-      return null;
+    case "rollback": {
+      const cause = state.losses.get(request.id) ?? null;
+      rollBack(step, request.id, request.isUnused);
+      return cause;
+    }
     case "status":
       return leads(view) ? lockStatus(step) : notLeading();
     default:
+      if (holder?.request.id === request.id && request.statements !== undefined) {
+        holder.statements = request.statements;
+        markActive(step);
+      }
       return keepAlive(step, request.id, contact);
   }
 }

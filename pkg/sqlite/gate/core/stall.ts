@@ -7,11 +7,18 @@ import { appendUnexecuted, isCommand, refuse, refuseLater } from "./groups.js";
 import { discard } from "./lock.js";
 import type { GateStep, Queued, WriterPhase } from "./state.js";
 
-export function detectStall({ state, effects, nowMs, options }: GateStep): void {
-  const { writer, stall } = state;
-  if (writer.name === "idle" || stall !== undefined || options.applyTimeoutMs === 0) return;
-  const limitMs = Math.max(options.applyTimeoutMs, writer.timeoutMs);
-  if (nowMs - writer.sinceMs < limitMs) return;
+export function detectStall(step: GateStep): void {
+  const { state, effects, nowMs, options, runningStatement: id } = step;
+  if (state.localStatement?.id !== id) {
+    if (state.localStatement !== undefined) state.stall = undefined;
+    state.localStatement = id === undefined ? undefined : { id, sinceMs: nowMs };
+  }
+  const { writer, stall, localStatement } = state;
+  const call = writer.name === "idle" ? undefined : writer;
+  const sinceMs = (localStatement ?? call)?.sinceMs;
+  if (sinceMs === undefined || stall !== undefined || options.applyTimeoutMs === 0) return;
+  const limitMs = Math.max(options.applyTimeoutMs, call?.timeoutMs ?? 0);
+  if (nowMs - sinceMs < limitMs) return;
   state.stall = `the SQLite writer is stalled: a write that is not in the log has run for ${limitMs / 1_000} s`;
   effects.push({ kind: "stalled" });
 }
@@ -26,6 +33,8 @@ export function toleratesStall({ state, nowMs, options }: GateStep): boolean {
   const isAwaited = ({ heardMs }: { readonly heardMs: number }): boolean =>
     nowMs - heardMs < Math.max(commitTimeoutMs, SQLITE_LIMITS.silentMs);
   if (stall === undefined) return false;
+  if (state.localStatement !== undefined)
+    return holder?.isLocal === true && !holder.isRemote && isAwaited(holder);
   if (writer.name === "serving") return holder !== undefined && isAwaited(holder);
   if (writer.name !== "executing") return false;
   // Any member may be the slow one, so a caller that waits behind it must not keep it running.

@@ -4,7 +4,8 @@
  * A write is queued, then executed by the writer as part of a group, then in flight in the log. If
  * its entry turns out stale, it is queued again. The writer serves one call at a time (`WriterPhase`).
  * Between two groups, an interactive transaction may take the write lock, and keeps it until its
- * commit has been executed. All of this work ends with the leader's term.
+ * commit has been executed. Its statements pass through the gate only if it cannot run them on its
+ * own node. All of this work ends with the leader's term.
  */
 
 import type { JsonValue, NodeId } from "../../../base/index.js";
@@ -55,6 +56,8 @@ export interface Waiter {
 
 export interface Holder extends Waiter {
   readonly grantedMs: number;
+  /** It has a `Grant`, and has not asked the gate to begin its transaction. */
+  isLocal: boolean;
   /** When its last statement ended. */
   activeMs: number;
   statements: number;
@@ -92,7 +95,9 @@ export interface GateState {
   queue: Queued[];
   arrivals: number;
   writer: WriterPhase;
-  /** Set while the writer's call has exceeded its timeout. */
+  /** The statement that this node's writer was running for a local transaction at the last tick. */
+  localStatement: { readonly id: number; readonly sinceMs: number } | undefined;
+  /** Set while that statement, or the writer's call, has exceeded its timeout. */
   stall: string | undefined;
   /** The groups for which the next group, or the next grant, waits. */
   flights: Flight[];
@@ -172,7 +177,10 @@ export type GateEffect =
   | { readonly kind: "hand_over"; readonly ticket: number }
   /** Replaces the timer with that name. */
   | { readonly kind: "timer"; readonly name: TimerName; readonly ms: number }
-  | { readonly kind: "discard" | "stalled" | "stopped" };
+  /** Responds with a `Grant`. */
+  | { readonly kind: "grant"; readonly ticket: number; readonly isRemote: boolean }
+  | { readonly kind: "discard"; readonly transaction: string | undefined }
+  | { readonly kind: "stalled" | "stopped" };
 
 export interface GateOptions {
   readonly isReplicated: boolean;
@@ -191,6 +199,10 @@ export interface GateStep {
   readonly appliedIndex: number;
   /** False below format level 9, where writes are logged before they run. */
   readonly executesFirst: boolean;
+  /** False below format level 12, where every transaction runs on the leader. */
+  readonly allowsLocal: boolean;
+  /** See `StatementCounter.running`. */
+  readonly runningStatement: number | undefined;
   readonly isConnected: (node: NodeId) => boolean;
   readonly state: GateState;
   readonly effects: GateEffect[];
@@ -205,6 +217,7 @@ export function initialState(): GateState {
     queue: [],
     arrivals: 0,
     writer: IDLE,
+    localStatement: undefined,
     stall: undefined,
     flights: [],
     appendedMs: 0,

@@ -16,7 +16,7 @@ import {
   toQueued,
 } from "./groups.js";
 import { advanceHandovers, planHandover } from "./handover.js";
-import { discard, expire, grant, passesLock, refuseWaiter } from "./lock.js";
+import { discard, expire, grant, markActive, passesLock, refuseWaiter } from "./lock.js";
 import { onRequest } from "./requests.js";
 import { leads } from "./rules.js";
 import { abandonCall, detectStall, failCall, toleratesStall } from "./stall.js";
@@ -36,9 +36,13 @@ export function stepGate(step: GateStep, input: GateInput): void {
   if (input.kind === "result" && input.flight.unanswered > 0) return;
   retireFlights(step);
   if (state.handovers.size > 0) advanceHandovers(step);
-  if (state.writer.name === "idle" && isLogApplied(step)) startNext(step);
+  const isBusy = step.runningStatement !== undefined;
+  if (state.writer.name === "idle" && !isBusy && isLogApplied(step)) startNext(step);
   if (state.lifecycle.name === "draining" && isIdle(state)) stop(step);
-  if (state.hasLockTimer || (state.holder === undefined && state.waiters.size === 0)) return;
+  // The end of a local statement causes no input.
+  const needsTimer =
+    state.holder !== undefined || state.waiters.size > 0 || (isBusy && state.queue.length > 0);
+  if (state.hasLockTimer || !needsTimer) return;
   state.hasLockTimer = true;
   effects.push({ kind: "timer", name: "lock", ms: LOCK_CHECK_MS });
 }
@@ -123,8 +127,8 @@ function onWriterResponse(
   step: GateStep,
   input: Extract<GateInput, { readonly kind: "executed" | "served" | "writer_failed" }>,
 ): void {
-  const { state, effects, nowMs } = step;
-  const { writer: call, holder } = state;
+  const { state, effects } = step;
+  const { writer: call } = state;
   invariant(call.name !== "idle", "the writer responds only to a call");
   state.writer = IDLE;
   state.stall = undefined;
@@ -136,9 +140,7 @@ function onWriterResponse(
   } else {
     invariant(call.name === "serving", "a statement's result is the response to the holder");
     effects.push({ kind: "respond", ticket: call.ticket, response: input.response });
-    if (holder === undefined) return;
-    holder.activeMs = nowMs;
-    holder.isContended = state.waiters.size > 0;
+    markActive(step);
   }
 }
 

@@ -1,0 +1,82 @@
+import type { PackedResult } from "../../command.js";
+import { toResult } from "../../session/results.js";
+import type { ConnectionResult, DirectProgress } from "../../session/types.js";
+import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
+import { hasWritingCall } from "../../sql/writing-call.js";
+import { checkParams, parse, type SqlParams, stringify } from "../../values.js";
+import type { LocalReader } from "../local-reader.js";
+import type { Plan } from "../plan.js";
+import type { PipeClient } from "./pipe-client.js";
+
+/** The node checks the size of a longer statement. */
+const CHARS_MAX = 1024 * 1024;
+
+/**
+ * Sends the queries and the DML of one handle's local transaction through the pipe. The node's session
+ * learns their effects with the next statement that it runs, and handles any failure as its own.
+ */
+export class DirectStatements {
+  readonly #reader: Pick<LocalReader, "state">;
+  #progress: DirectProgress | undefined;
+
+  constructor(reader: Pick<LocalReader, "state">) {
+    this.#reader = reader;
+  }
+
+  /** The counters that the session lacks. */
+  get counters(): DirectProgress["counters"] | undefined {
+    return this.#progress?.counters;
+  }
+
+  /** @returns the text for the writer; undefined if the session must run the statement */
+  textOf(plan: Plan): string | undefined {
+    const { direct } = this.#reader.state;
+    if (direct === undefined) return undefined;
+    if (plan.kind === "read") return hasWritingCall(plan.sql) ? undefined : plan.localSql;
+    const isPlainWrite = plan.kind === "dml" && plan.schemaAccess === undefined;
+    return isPlainWrite && direct.mayWrite ? classifyWrite(plan.sql).sql : undefined;
+  }
+
+  /** @returns undefined if the session must run the statement, or report its failure */
+  run(
+    pipe: Pick<PipeClient, "call">,
+    sql: string,
+    values: SqlParams,
+    rowsMax?: number,
+  ): ConnectionResult | undefined {
+    const { state } = this.#reader;
+    const params = stringify(checkParams(values));
+    if (state.direct === undefined || sql.length + params.length > CHARS_MAX) return undefined;
+    const request = {
+      kind: "statement",
+      id: state.direct.id,
+      sql,
+      params,
+      ...(rowsMax && { rowsMax }),
+    } as const;
+    const response = pipe.call(request);
+    const packed = typeof response === "string" ? (parse(response) as PackedResult) : undefined;
+    const { changes, lastInsertRowid } = state;
+    if (packed === undefined || packed[5] !== undefined) {
+      this.#progress = { counters: { changes, lastInsertRowid }, response };
+      return undefined;
+    }
+    const info = classify(sql);
+    const result = toResult(packed);
+    if (info.isReadOnly) return { ...result, lastInsertRowid };
+    const counters = {
+      changes: countsChanges(info) ? result.changes : changes,
+      lastInsertRowid: result.lastInsertRowid,
+    };
+    this.#progress = { counters };
+    this.#reader.state = { ...state, ...counters };
+    return result;
+  }
+
+  /** Call for each statement that goes to the session. */
+  takeProgress(): DirectProgress | undefined {
+    const progress = this.#progress;
+    this.#progress = undefined;
+    return progress;
+  }
+}

@@ -1,0 +1,62 @@
+import { deferred, type Position } from "../../base/index.js";
+import type { AnyReplicator } from "../../replication/client/index.js";
+import type { RuntimeDeps } from "../../runtime/index.js";
+import type { Remote } from "../../threads/thread-calls.js";
+import type { LocalBegin } from "../gate/protocol.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { LOCAL_RULES } from "../local-rules.js";
+import type { StatementCounter } from "../statement-counter.js";
+import type { LocalHandlers } from "../writer/local-transactions.js";
+
+interface LocalWriterDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
+  readonly replicator: Pick<AnyReplicator, "read">;
+  readonly calls: Pick<Remote<LocalHandlers>, "call" | "tell">;
+  readonly statements: StatementCounter;
+  position(): Position;
+}
+
+/** In the node's thread: the node's own writer, on which its transactions run if they can. */
+export class LocalWriter {
+  readonly calls: LocalWriterDeps["calls"];
+  readonly statements: StatementCounter;
+  readonly #deps: LocalWriterDeps;
+  /** Until then, no transaction waits for this node to catch up. */
+  #lagsUntilMs = 0;
+
+  constructor(deps: LocalWriterDeps) {
+    this.#deps = deps;
+    this.calls = deps.calls;
+    this.statements = deps.statements;
+  }
+
+  /**
+   * LT-3: gives up soon, because all other writers of the cluster wait meanwhile.
+   * @returns the last command that the transaction sees; undefined if it must run on the leader
+   */
+  async begin(request: LocalBegin): Promise<number | undefined> {
+    const { clock, timers, replicator, position } = this.#deps;
+    const { catchUpMs, laggingMs } = SQLITE_LIMITS;
+    const { index } = request.granted;
+    const isBehind = !LOCAL_RULES.hasCaughtUp(position(), index);
+    // That statement has lost its lock, and may be endless.
+    if (this.statements.running !== undefined) return undefined;
+    if (isBehind && clock.monotonicMs() < this.#lagsUntilMs) return undefined;
+    const result = deferred<number | undefined>();
+    let isLate = false;
+    // A node that is not behind waits only for its writer, which may be in a sync.
+    const cancel = timers.after(isBehind ? catchUpMs : laggingMs, () => {
+      isLate = true;
+      this.#lagsUntilMs = clock.monotonicMs() + laggingMs;
+      this.calls.tell("endLocal", [request.id]);
+      result.resolve(undefined);
+    });
+    const begin = async (): Promise<number | undefined> => {
+      // Without a barrier, this node would learn the commit index only from the next heartbeat.
+      if (isBehind) await replicator.read("LEADER");
+      return isLate ? undefined : this.calls.call("beginLocal", [request]);
+    };
+    // The leader reports the same error, or does not have it.
+    begin().then(result.resolve, () => result.resolve(undefined));
+    return result.promise.finally(cancel);
+  }
+}

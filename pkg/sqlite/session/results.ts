@@ -1,0 +1,11 @@
+import type { PackedResult } from "../command.js";
+import type { Column, ConnectionResult } from "./types.js";
+
+export function toResult(packed: PackedResult): ConnectionResult {
+  const [changes, rowid, , rows = []] = packed;
+  return { columns: columnsOf(packed), rows, changes, lastInsertRowid: BigInt(rowid) };
+}
+
+export function columnsOf([, , names = [], , types]: PackedResult): Column[] {
+  return names.map((name, at) => ({ name, declaredType: types?.[at] ?? null }));
+}
