@@ -52,6 +52,7 @@ it("the tutorial's service is adopted, migrates, is restored, leaves and fails o
     const launcher = start(`${command} --http-port ${admin} --cluster-port ${await freePorts(3)}`);
     await launcher.waitFor("the cluster is ready");
     expect(launcher.output()).toContain(`Console: http://127.0.0.1:${admin[0]}/\n`);
+    expect(launcher.output()).not.toContain("term -");
     const env = { NORNICDB_DATA_DIR: path.join(cwd, "data"), NORNICDB_HTTP_ENABLED: "false" };
     const urls = admin.map((one) => `http://127.0.0.1:${one}`);
     await expectHealthy(urls.map((url) => ({ url, env, args: ["--endpoint", url] })));
@@ -72,6 +73,8 @@ it("the tutorial's service is adopted, migrates, is restored, leaves and fails o
     if (step.text.startsWith(FIRST_TERMINAL)) {
       const command = step.text.slice(FIRST_TERMINAL.length);
       first = command.includes(" cluster ") ? await startCluster(command) : start(command);
+      // Until the node has its socket, nornicctl tries the default port, which is not this test's.
+      if (command.includes(" run ")) await first.waitFor("application_started");
       continue;
     }
     if (step.text.startsWith(BOTH_TERMINALS)) variables += `${step.text}\n`;

@@ -25,3 +25,15 @@ it("advises no setting of the graph on the node of a state machine", async () =>
     expect(err).not.toContain("_ENABLED");
   }
 });
+
+it("advises a libSQL listener on a free port, and an admin listener if nothing responds", async () => {
+  const { openSqlite } = await import(bundleUrl("sqlite"));
+  const db = await openSqlite({
+    env: { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_ADMIN_ADDR: "127.0.0.1:0" },
+  });
+  onTestFinished(() => db.close());
+  const env = { NORNICDB_ENDPOINT: db.replicator.adminUrl() };
+  expect((await run(["sql", "SELECT 1"], env)).err).toContain("NORNICDB_HRANA_ADDR=127.0.0.1:0");
+  await db.close();
+  expect((await run(["status"], env)).err).toContain("NORNICDB_ADMIN_ADDR");
+});
