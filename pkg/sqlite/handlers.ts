@@ -9,7 +9,7 @@ import { type PackedEntries, packEntries, unpackEntries } from "../state-machine
 import { packResults } from "../state-machine/packed-results.js";
 import { sendProgress, serveCalls } from "../threads/thread-calls.js";
 import type { BlockingPort } from "./blocking-port.js";
-import { pipeHandlers } from "./drivers/pipe/pipe-server.js";
+import { pipeHandlers } from "./drivers/pipe/writer-pipes.js";
 import type { BeginRequest, StatementRequest } from "./gate/protocol.js";
 import { SQLITE_LIMITS } from "./limits.js";
 import type { Slice } from "./scan/checksums.js";

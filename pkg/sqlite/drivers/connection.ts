@@ -187,7 +187,7 @@ export class DriverConnection {
   *#send(plan: Plan, values: readonly SqlParam[], rowsMax?: number): Steps<ConnectionResult> {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
     const text = sql === plan.sql ? this.#direct.textOf(plan) : undefined;
-    const pipe = text === undefined ? undefined : yield* this.node.pipe();
+    const pipe = text === undefined ? undefined : this.node.writerPipe();
     const direct = pipe && this.#direct.run(pipe, text as string, params, rowsMax);
     if (direct !== undefined) return direct;
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);

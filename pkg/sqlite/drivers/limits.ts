@@ -17,6 +17,8 @@ export const DRIVER_LIMITS = {
   connectPollMs: 50,
   /** The interval of later attempts, while no call waits. */
   reconnectPollMs: 1_000,
+  /** The calls of a launched thread before it asks for a pipe, whose creation starts a process. */
+  callsBeforePipe: 20,
   /** How often the node checks that the event loop of a client responds. */
   probeMs: 1_000,
   /** How long a process whose launch has ended has between SIGTERM and SIGKILL. */

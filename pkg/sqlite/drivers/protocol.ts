@@ -67,6 +67,9 @@ export interface DriverPass extends ReadPass {
   readonly isInFile: boolean;
 }
 
+/** The writer serves the statements of local transactions. The sessions serve `DriverCalls`. */
+export type PipeTarget = "writer" | "sessions";
+
 export interface DriverCalls {
   /** Waits for the node's setup. */
   open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void>;
@@ -92,8 +95,8 @@ export interface DriverCalls {
   describe(handle: number, sql: string): Promise<SessionResponse>;
   close(handle: number): Promise<void>;
   barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass>;
-  /** Replaces the pipe of the client's thread. @returns its name, if the node can create one */
-  pipe(): Promise<string | undefined>;
+  /** Replaces that pipe of the client's thread. @returns its name, if the node can create one */
+  pipe(target: PipeTarget): Promise<string | undefined>;
   /** The client's process has listened on a port. */
   listening(): Promise<void>;
   /** The response to a probe. */

@@ -52,6 +52,8 @@ type ResultForm = "exact" | "connection";
 interface Prepared {
   readonly statement: Statement;
   readonly checkRowids: (() => void) | undefined;
+  /** A result without rows, once the statement has run. A change of the schema clears the cache. */
+  description?: PackedResult;
 }
 
 const CONDITIONAL_DDL = /\bif\s+(not\s+)?exists\b/i;
@@ -367,10 +369,11 @@ export class Executor {
 
   #step(
     info: StatementInfo,
-    { statement, checkRowids }: Prepared,
+    prepared: Prepared,
     params: SqlParams,
     isExact: boolean,
   ): PackedResult {
+    const { statement, checkRowids } = prepared;
     this.functions.hasReadClock = false;
     const checkSize = this.functions.isLocalRead ? checkReadSize : checkResultSize;
     const rows = statement.reader
@@ -384,8 +387,9 @@ export class Executor {
       changes: countsChanges(info) ? changes : this.session.changes,
     };
     if (rows === undefined) return [changes, narrow(lastInsertRowid)];
-    if (isExact) return describeStatement(statement, rows, changes, narrow(lastInsertRowid));
-    const names = statement.columns().map(({ name }) => name);
+    prepared.description ??= describeStatement(statement);
+    const [, , names = [], , types = []] = prepared.description;
+    if (isExact) return [changes, narrow(lastInsertRowid), names, rows, types];
     return [changes, narrow(lastInsertRowid), names, rows.map((row) => row.map(narrow))];
   }
 

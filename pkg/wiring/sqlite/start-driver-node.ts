@@ -45,17 +45,19 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
     onOpened: options.onOpened,
     path: path.resolve(sqliteFile({ dataDir })),
     pipeDirectory: path.resolve(pipeDirectory({ dataDir })),
+    isLaunched: launch !== undefined,
     clock: systemClock,
     openStatus: () => new StatusView(dataDir),
   });
   client.onOther = ({ kind }) => {
     if (kind === "hosting") options.onHosting?.();
     // A blocked thread reads this message too, but runs the callback only when it has yielded.
-    else if (kind === "probe") void Promise.resolve().then(() => node.tell("alive", []));
+    else if (kind === "probe")
+      void Promise.resolve().then(() => node.channel.tellLink("alive", []));
   };
   return {
     node,
-    onListening: () => node.tell("listening", []),
+    onListening: () => node.channel.tellLink("listening", []),
     close: once(() => node.run(node.stop())),
     closeBlocking: () => node.block(node.stop()),
   };

@@ -1,8 +1,10 @@
 /** Transactions of better-sqlite3 whose statements go through a pipe to the writer of their own node. */
 
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
+import { Machine } from "../../harness/supervised.js";
+import { until } from "../../harness/until.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
 import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
 import { project, SHELL, shellOf } from "../../support/sqlite/project.js";
@@ -74,4 +76,27 @@ it("runs a transaction without mkfifo, and warns once", async () => {
   expect(await shell.exec(`${transaction}; ${transaction}`)).toBe("ok");
   expect(await shell.evaluate("rows()")).toBe("1,2,1,2");
   expect((await shell.stop()).err.match(/mkfifo cannot create a pipe/g)).toHaveLength(1);
+});
+
+it("under run, calls move to a pipe, and a write in flight is unknown when the node dies", async () => {
+  const program = `const fs = require("fs"), db = require("better-sqlite3")("app.db");
+    process.on("SIGTERM", () => {});
+    const pipes = () => fs.readdirSync("/proc/self/fd").filter((fd) => {
+      try { return fs.readlinkSync("/proc/self/fd/" + fd).includes(".requests"); } catch {}
+    }).length;
+    const insert = db.exec("CREATE TABLE t (v)").prepare("INSERT INTO t VALUES (?)");
+    const count = db.transaction(() => db.prepare("SELECT count(*) FROM t").pluck().get());
+    const both = db.transaction(() => [insert.run(Buffer.from("b")), insert.run(1n)]);
+    const counts = Array.from({ length: 12 }, () => (insert.run("same"), both(), count()));
+    fs.writeSync(1, "counts " + counts + " pipes " + pipes() + "\\n");
+    try {
+      db.exec("INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT max(i) FROM n");
+    } catch (error) { fs.writeFileSync("outcome", error.code + " " + error.outcome); }`;
+  const machine = new Machine({ NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" }, { "app.cjs": program });
+  const run = machine.run(["sh", "-c", "setsid --wait node app.cjs"]);
+  await run.prints(`counts ${Array.from({ length: 12 }, (_, at) => 3 * at + 3)} pipes 2`);
+  await run.prints("the SQLite writer is stalled");
+  await run.signal("SIGKILL");
+  const outcome = () => readFileSync(machine.at("outcome"), { encoding: "utf8", flag: "a+" });
+  expect(await until("the write has failed", async () => outcome())).toBe("SQLITE_IOERR unknown");
 });

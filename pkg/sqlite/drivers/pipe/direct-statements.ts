@@ -1,4 +1,5 @@
 import type { PackedResult } from "../../command.js";
+import { lostResponse, lostTransaction } from "../../gate/protocol.js";
 import { toResult } from "../../session/results.js";
 import type { ConnectionResult, DirectProgress } from "../../session/types.js";
 import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
@@ -6,6 +7,7 @@ import { hasWritingCall } from "../../sql/writing-call.js";
 import { checkParams, parse, type SqlParams, stringify } from "../../values.js";
 import type { LocalReader } from "../local-reader.js";
 import type { Plan } from "../plan.js";
+import { decodeResponse, encodeRequest } from "./messages.js";
 import type { PipeClient } from "./pipe-client.js";
 
 /** The node checks the size of a longer statement. */
@@ -39,7 +41,7 @@ export class DirectStatements {
 
   /** @returns undefined if the session must run the statement, or report its failure */
   run(
-    pipe: Pick<PipeClient, "call">,
+    pipe: PipeClient,
     sql: string,
     values: SqlParams,
     rowsMax?: number,
@@ -54,7 +56,11 @@ export class DirectStatements {
       params,
       ...(rowsMax && { rowsMax }),
     } as const;
-    const response = pipe.call(request);
+    const line = pipe.send(encodeRequest(request)) ? pipe.receive() : undefined;
+    const response =
+      line === undefined
+        ? lostResponse(lostTransaction("its node has stopped"))
+        : decodeResponse(line);
     const packed = typeof response === "string" ? (parse(response) as PackedResult) : undefined;
     const { changes, lastInsertRowid } = state;
     if (packed === undefined || packed[5] !== undefined) {

@@ -1,7 +1,6 @@
 /**
- * A pair of named pipes carries the statements of a local transaction from an application's thread
- * straight to the node's writer. They are the only channel to another process on which Node.js can
- * block. Each message is one line, because JSON has no newline.
+ * A pipe is a pair of named pipes from an application's thread to a thread of its node. It is the only
+ * channel to another process on which Node.js can block. Each message is a line, which JSON permits.
  */
 
 import path from "node:path";
@@ -22,7 +21,7 @@ export function pipeFiles(directory: string, name: string): PipeFiles {
 
 /** The parameters and a result are JSON already, and are not encoded again. */
 export function encodeRequest({ id, sql, params, rowsMax }: StatementRequest): string {
-  return `${JSON.stringify([id, sql, rowsMax ?? 0])}\t${params}\n`;
+  return `${JSON.stringify([id, sql, rowsMax ?? 0])}\t${params}`;
 }
 
 export function decodeRequest(line: string): StatementRequest {
@@ -33,7 +32,7 @@ export function decodeRequest(line: string): StatementRequest {
 }
 
 export function encodeResponse(response: StatementResponse): string {
-  return `${typeof response === "string" ? response : JSON.stringify(response)}\n`;
+  return typeof response === "string" ? response : JSON.stringify(response);
 }
 
 export function decodeResponse(line: string): StatementResponse {

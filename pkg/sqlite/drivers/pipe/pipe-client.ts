@@ -1,16 +1,9 @@
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
-import { messageOf } from "../../../base/message-of.js";
 import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
 import { codeOf } from "../../../runtime/node/system-error.js";
-import {
-  lostResponse,
-  lostTransaction,
-  type StatementRequest,
-  type StatementResponse,
-} from "../../gate/protocol.js";
-import { decodeResponse, encodeRequest, NEWLINE, PIPE_BYTES, type PipeFiles } from "./messages.js";
+import { NEWLINE, PIPE_BYTES, type PipeFiles } from "./messages.js";
 
-/** In the application's thread: sends one statement at a time, and blocks until its response. */
+/** In the application's thread: the end of a pipe that blocks. */
 export class PipeClient {
   isBroken = false;
   readonly #requests: number;
@@ -27,37 +20,36 @@ export class PipeClient {
     }
   }
 
-  /** If the writer has closed its end, the response says that the transaction is lost. */
-  call(request: StatementRequest): StatementResponse {
-    const bytes = Buffer.from(encodeRequest(request));
-    let cause = "its node has stopped";
+  /** @returns false if the server has closed its end, and has not received the line */
+  send(line: string): boolean {
+    const bytes = Buffer.from(`${line}\n`);
     try {
-      for (let sent = 0; sent < bytes.length; ) sent += writeSync(this.#requests, bytes, sent);
-      const response = this.#receive();
-      if (response !== undefined) return response;
-    } catch (error) {
-      if (codeOf(error) !== "EPIPE") cause = messageOf(error);
+      for (let sent = 0; sent < bytes.length && !this.isBroken; )
+        sent += writeSync(this.#requests, bytes, sent);
+    } catch {
+      this.isBroken = true;
     }
-    this.isBroken = true;
-    return lostResponse(lostTransaction(cause));
+    return !this.isBroken;
   }
 
-  close(): void {
-    closeSync(this.#requests);
-    closeSync(this.#responses);
-  }
-
-  #receive(): StatementResponse | undefined {
+  /** @returns the one response that is due; undefined if the server has closed its end */
+  receive(): string | undefined {
     const buffer = this.#buffer;
     const chunks: Buffer[] = [];
     for (let length = this.#read(); length > 0; length = this.#read()) {
       const isLast = buffer[length - 1] === NEWLINE;
-      if (isLast && chunks.length === 0)
-        return decodeResponse(buffer.toString("utf8", 0, length - 1));
+      if (isLast && chunks.length === 0) return buffer.toString("utf8", 0, length - 1);
       chunks.push(Buffer.from(buffer.subarray(0, isLast ? length - 1 : length)));
-      if (isLast) return decodeResponse(Buffer.concat(chunks).toString());
+      if (isLast) return Buffer.concat(chunks).toString();
     }
+    this.isBroken = true;
     return undefined;
+  }
+
+  close(): void {
+    this.isBroken = true;
+    closeSync(this.#requests);
+    closeSync(this.#responses);
   }
 
   #read(): number {
@@ -65,7 +57,7 @@ export class PipeClient {
       try {
         return readSync(this.#responses, this.#buffer, 0, PIPE_BYTES, null);
       } catch (error) {
-        if (codeOf(error) !== "EINTR") throw error;
+        if (codeOf(error) !== "EINTR") return 0;
       }
     }
   }

@@ -1,44 +1,45 @@
 import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
-import type { StatementRequest, StatementResponse } from "../../gate/protocol.js";
-import { decodeRequest, encodeResponse, NEWLINE, type PipeFiles } from "./messages.js";
+import { NEWLINE, type PipeFiles } from "./messages.js";
 
-/** Neither end ever blocks, so a client that is suspended or has died cannot hold the writer up. */
+/** Neither end ever blocks, so a client that is suspended or has died cannot hold its server up. */
 const FLAGS = constants.O_RDWR | constants.O_NONBLOCK;
 
-/** In the writer's thread: serves the pipes of the application's threads. */
-export function pipeHandlers(run: (request: StatementRequest) => StatementResponse) {
-  const open = new Map<string, readonly Socket[]>();
-  const closePipe = ({ requests }: PipeFiles): void => {
-    for (const socket of open.get(requests) ?? []) socket.destroy();
-    open.delete(requests);
+export type OnLine = (line: string, respond: (line: string) => void) => void;
+
+/**
+ * Serves a pipe until the returned function is called, or `onLine` throws. The calling thread must not
+ * have the option `trackUnmanagedFds`, because the sockets close the descriptors.
+ */
+export function servePipe(files: PipeFiles, onLine: OnLine): () => void {
+  const sockets: Socket[] = [];
+  const close = (): void => {
+    for (const socket of sockets) socket.destroy();
   };
-  const openPipe = (files: PipeFiles): void => {
-    const close = (): void => closePipe(files);
-    const output = new Socket({
-      fd: openSync(files.responses, FLAGS),
-      readable: false,
-      writable: true,
-    });
-    open.set(files.requests, [output.on("error", close)]);
-    const input = new Socket({
-      fd: openSync(files.requests, FLAGS),
-      readable: true,
-      writable: false,
-    });
-    open.set(files.requests, [output, input.on("error", close)]);
+  const open = (file: string, readable: boolean): Socket => {
+    const socket = new Socket({ fd: openSync(file, FLAGS), readable, writable: !readable });
+    sockets.push(socket);
+    return socket.on("error", close);
+  };
+  try {
+    const output = open(files.responses, false);
+    const respond = (line: string): void => void output.write(`${line}\n`);
     let chunks: Buffer[] = [];
-    input.on("data", (chunk: Buffer) => {
+    open(files.requests, true).on("data", (chunk: Buffer) => {
       chunks.push(chunk);
       if (chunk.at(-1) !== NEWLINE) return;
-      const line = chunks.length === 1 ? chunk : Buffer.concat(chunks);
+      const bytes = chunks.length === 1 ? chunk : Buffer.concat(chunks);
       chunks = [];
       try {
-        output.write(encodeResponse(run(decodeRequest(line.toString("utf8", 0, line.length - 1)))));
+        for (const line of bytes.toString("utf8", 0, bytes.length - 1).split("\n"))
+          onLine(line, respond);
       } catch {
         close();
       }
     });
-  };
-  return { openPipe, closePipe };
+    return close;
+  } catch (error) {
+    close();
+    throw error;
+  }
 }

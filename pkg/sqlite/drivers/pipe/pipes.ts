@@ -6,9 +6,10 @@ import type { Logger, Random } from "../../../runtime/index.js";
 import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
 import type { Remote } from "../../../threads/thread-calls.js";
 import { type PipeFiles, pipeFiles } from "./messages.js";
-import type { pipeHandlers } from "./pipe-server.js";
+import { type OnLine, servePipe } from "./pipe-server.js";
+import type { pipeHandlers } from "./writer-pipes.js";
 
-const MKFIFO_MS_MAX = 1_000;
+const MKFIFO_MS_MAX = 2_000;
 
 interface PipesDeps {
   readonly directory: string;
@@ -34,19 +35,24 @@ export class Pipes {
       removeSpecialFile(path.join(directory, name));
   }
 
-  /** @returns undefined if there is none; statements then pass through this thread */
-  async create(): Promise<Pipe | undefined> {
+  /**
+   * @param onLine - serves the pipe in this thread; otherwise the writer does
+   * @returns undefined if there is none, so that the client must use its link
+   */
+  async create(onLine?: OnLine): Promise<Pipe | undefined> {
     const { directory, writer, random, logger } = this.#deps;
     const name = Buffer.from(random.bytes(8)).toString("hex");
     const files = pipeFiles(directory, name);
+    let stopServing = (): void => writer.tell("closePipe", [files]);
     const close = (): void => {
-      writer.tell("closePipe", [files]);
+      stopServing();
       for (const file of Object.values(files)) removeSpecialFile(file);
     };
     try {
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       await makeFifos(files);
-      await writer.call("openPipe", [files]);
+      if (onLine === undefined) await writer.call("openPipe", [files]);
+      else stopServing = servePipe(files, onLine);
       return { name, close };
     } catch (error) {
       close();

@@ -5,7 +5,9 @@ import { type Response, toFailure } from "../../remote/protocol.js";
 import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
-import type { DriverCall } from "../protocol.js";
+import type { Pipe, Pipes } from "../pipe/pipes.js";
+import { serveCallLines } from "../pipe/session-pipe.js";
+import type { DriverCall, PipeTarget } from "../protocol.js";
 import { DriverServer, type ServerDeps } from "./server.js";
 
 /** One start of a command by `run`, with all its processes. */
@@ -50,6 +52,9 @@ interface Entry extends Client {
   readonly hello: Hello;
   readonly peer: ClientPeer;
   readonly server: DriverServer;
+  readonly createPipe: Pipes["create"];
+  /** Undefined once the client has been closed. */
+  pipes: Map<PipeTarget, Pipe | undefined> | undefined;
   isListening: boolean;
   /** Probes in a row that it has not answered. */
   missedProbes: number;
@@ -96,12 +101,18 @@ export class LocalClients {
       hello,
       peer,
       server,
+      createPipe: async (onLine) => deps.pipes?.create(onLine),
+      pipes: new Map(),
       isListening: false,
       missedProbes: 0,
       calls: 0,
       hasNewCall: false,
       call: (method, args) => respond(entry, method, args),
-      close: once(() => server.closeAll().finally(() => this.#entries.delete(entry))),
+      close: once(() => {
+        for (const pipe of entry.pipes?.values() ?? []) pipe?.close();
+        entry.pipes = undefined;
+        return server.closeAll().finally(() => this.#entries.delete(entry));
+      }),
     };
     this.#entries.add(entry);
     if (hello.isMainThread && this.#cancelProbes === undefined) this.#scheduleProbes();
@@ -164,10 +175,21 @@ async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Res
   entry.calls += 1;
   entry.hasNewCall = true;
   try {
+    if (method === "pipe") return { value: await replacePipe(entry, args[0] as PipeTarget) };
     return { value: await Reflect.apply(server[method], server, args) };
   } catch (error) {
     return toFailure(error);
   } finally {
     entry.calls -= 1;
   }
+}
+
+async function replacePipe(entry: Entry, target: PipeTarget): Promise<string | undefined> {
+  const created = await entry.createPipe(
+    target === "sessions" ? serveCallLines(entry.call) : undefined,
+  );
+  const { pipes } = entry;
+  (pipes === undefined ? created : pipes.get(target))?.close();
+  pipes?.set(target, created);
+  return pipes && created?.name;
 }

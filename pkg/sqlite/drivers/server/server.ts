@@ -2,7 +2,7 @@ import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
 import type { ConnectionOptions } from "../../session/types.js";
 import { closedError } from "../../thread.js";
-import type { Pipe, Pipes } from "../pipe/pipes.js";
+import type { Pipes } from "../pipe/pipes.js";
 import type {
   DriverCalls,
   DriverPass,
@@ -28,11 +28,10 @@ export interface ServerDeps {
 }
 
 /** In the node's thread: serves the handles of one thread of the application. */
-export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "stop"> {
+export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "pipe" | "stop"> {
   readonly #deps: ServerDeps;
   readonly #lock: ThreadLock;
   readonly #sessions = new Map<number, DriverSession>();
-  #pipe: Pipe | undefined;
   #isClosed = false;
 
   constructor(deps: ServerDeps) {
@@ -54,10 +53,8 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     this.#sessions.set(handle, session);
   }
 
-  execute(...[handle, ...args]: Parameters<DriverCalls["execute"]>): Promise<SessionResponse> {
-    return this.#session(handle)
-      .execute(...args)
-      .finally(this.#deps.afterStatement);
+  execute(...args: Parameters<DriverCalls["execute"]>): Promise<SessionResponse> {
+    return this.#execute(undefined, ...args);
   }
 
   async executeAs(
@@ -65,8 +62,7 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     ...args: Parameters<DriverCalls["execute"]>
   ): Promise<SessionResponse> {
     const session = this.#session(args[0]);
-    session.request = request;
-    return { ...(await this.execute(...args)), saved: session.save() };
+    return { ...(await this.#execute(request, ...args)), saved: session.save() };
   }
 
   confirm(handle: number): Promise<SessionResponse> {
@@ -97,18 +93,18 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     return acrossOutage(deps, mayWait, () => whileApplying(deps, mayWait, pass));
   }
 
-  async pipe(): Promise<string | undefined> {
-    const created = await this.#deps.pipes?.create();
-    this.#pipe?.close();
-    this.#pipe = created;
-    if (this.#isClosed) created?.close();
-    return this.#isClosed ? undefined : created?.name;
-  }
-
   async closeAll(): Promise<void> {
     this.#isClosed = true;
-    this.#pipe?.close();
     await Promise.all([...this.#sessions.keys()].map((handle) => this.close(handle)));
+  }
+
+  #execute(
+    request: StatementRequest | undefined,
+    ...[handle, ...args]: Parameters<DriverCalls["execute"]>
+  ): Promise<SessionResponse> {
+    const session = this.#session(handle);
+    session.request = request;
+    return session.execute(...args).finally(this.#deps.afterStatement);
   }
 
   #session(handle: number): DriverSession {

@@ -1,0 +1,48 @@
+/**
+ * A launch of `run` cannot outlive its node, so its calls are never repeated on another one. A thread
+ * that only blocks on them can therefore send them through a pipe, and not through its link thread.
+ */
+
+import { ReplicationError } from "../../../replication/errors.js";
+import { type Response, toFailure } from "../../remote/protocol.js";
+import { parseControl } from "../../session/control.js";
+import { classify } from "../../sql/classify.js";
+import { parse, stringify } from "../../values.js";
+import { unknownOutcome } from "../errors.js";
+import type { DriverCall } from "../protocol.js";
+import type { PipeClient } from "./pipe-client.js";
+import type { OnLine } from "./pipe-server.js";
+
+type Message = readonly [needsResponse: boolean, ...DriverCall];
+
+/** In the node's thread. @param call - never rejects */
+export function serveCallLines(call: (...call: DriverCall) => Promise<Response>): OnLine {
+  return (line, respond) => {
+    const [needsResponse, method, args] = parse(line) as Message;
+    const response = call(method, args);
+    if (!needsResponse) return;
+    // A result can exceed the longest string.
+    void response.then(stringify).then(respond, (error) => respond(stringify(toFailure(error))));
+  };
+}
+
+/** @returns false if the node has closed the pipe */
+export function tellThrough(pipe: PipeClient, call: DriverCall): boolean {
+  return pipe.send(stringify([false, ...call]));
+}
+
+/** @returns undefined if the node has closed the pipe, and the call has had no effect */
+export function callThrough(pipe: PipeClient, call: DriverCall): Response | undefined {
+  if (!pipe.send(stringify([true, ...call]))) return undefined;
+  const line = pipe.receive();
+  if (line !== undefined) return parse(line) as Response;
+  if (call[0] !== "execute" || !mayCommit(call[1][1] as string)) return undefined;
+  const cause = new ReplicationError("CLOSED", "`run` has ended this instance, or has stopped");
+  const state = { transaction: "none", changes: 0, lastInsertRowid: 0n };
+  return { value: { ...toFailure(unknownOutcome(cause)), state } };
+}
+
+function mayCommit(sql: string): boolean {
+  const kind = parseControl(sql)?.kind;
+  return kind === undefined ? !classify(sql).isReadOnly : kind === "commit" || kind === "release";
+}
