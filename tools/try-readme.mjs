@@ -37,7 +37,9 @@ const PROGRAMS = {
 };
 
 function readPrograms(root) {
-  const pages = PAGES.map((page) => readFileSync(path.join(root, page), "utf8")).join("");
+  const pages = PAGES.map((page) => readFileSync(path.join(root, page), "utf8"))
+    .map((text) => text.split("\n## Options of reads and writes")[0])
+    .join("");
   const blocks = [...pages.matchAll(/^```\w*\n(.*?)^```/gms)].map(([, text]) => text);
   const texts = blocks.filter((text) => /^import /m.test(text));
   const known = Object.keys(PROGRAMS);
