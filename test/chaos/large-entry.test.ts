@@ -7,8 +7,8 @@ import { Members } from "./support/members.js";
 const support = (name: string) => fileURLToPath(new URL(`./support/${name}`, import.meta.url));
 /** The limit of a command, less its envelope. */
 const BYTES = 16 * 1024 * 1024 - 16 * 1024;
-/** The shortest election timeout, less one heartbeat interval. */
-const BLOCKED_CPU_MS_MAX = 900;
+/** Half of the shortest election timeout, which leaves time for other threads on the same cores. */
+const BLOCKED_CPU_MS_MAX = 500;
 /** An election that the entry has caused begins within this time. */
 const ELECTION_MS = 1_500;
 

@@ -295,6 +295,8 @@ export class StateEngine<Rules extends StateRules = StateRules> {
         const entry = given.kind === "level" ? this.#applyLevel(given) : given;
         if (entry?.kind !== "command") continue;
         const envelope = decodeEnvelope(entry.payload);
+        // Even with one record, such a command takes about 40 ms for each MiB.
+        if (envelope.data.length > SLICED_BYTES_MAX) return undefined;
         const command = this.#rules.read?.(envelope);
         if (command === undefined) return undefined;
         parsed.push({ envelope, command });

@@ -77,6 +77,14 @@ it("ST-78 a long batch is left unapplied, and short ones give the usual results"
   expect(digest.position.index).toBe(5);
 });
 
+it("ST-78 a command with one large value is not short", () => {
+  const log = new Entries();
+  const put = (mib: number) =>
+    log.command([{ op: "put_node", id: "a", properties: { p: "x".repeat(mib * 2 ** 20) } }]);
+  expect(writer.applyIfShort([put(3)])).toMatchObject([{ ok: true }]);
+  expect(writer.applyIfShort([put(4)])).toBeUndefined();
+});
+
 it("ST-78 a short batch that raises the format level is decoded at both levels", () => {
   const log = new Entries();
   // A tagged value needs level 2.
