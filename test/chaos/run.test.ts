@@ -68,7 +68,11 @@ async function deploy(mode: string, settings = {}) {
 
 type Deployment = Awaited<ReturnType<typeof deploy>>;
 
-/** Each starts a fault on the active machine, and returns the function that ends it. */
+/**
+ * Each starts a fault on the active machine, and returns the function that ends it. In a pair, every
+ * role lost within a minute delays that node's next takeover from a silent primary (HA-31), so only
+ * the pause after a kill has a bound.
+ */
 const FAULTS: Record<string, (deployment: Deployment, active: Machine) => () => unknown> = {
   kill(_deployment, active) {
     const { pid } = active.instance;

@@ -186,10 +186,12 @@ it("an address keeps its meaning and its authentication", async () => {
     expect(await new Client({}, env).endpoints()).toEqual(["http://127.0.0.1:7474"]);
 });
 
-it("a member without a majority leaves the proxy, and its waiting application is not blocked", async () => {
+it("a removed member and one without a majority leave the proxy, and a waiting application is not blocked", async () => {
   const [app, ...others] = (await clusterEnvironments("raft")).map((env) => start(env));
   for (const one of [app, ...others]) expect(await one.next()).toBe("open");
   for (const one of [app, ...others]) expect(await one.ctl("wait")).toMatchObject({ exit: 0 });
+  expect(await app.ctl("member", "remove", "c")).toMatchObject({ exit: 0 });
+  await expect.poll(others[1].failingProbes).toBe("/readyz /read-only /serving");
   expect(await app.ctl("step-down")).toMatchObject({ exit: 0 });
   await expect.poll(app.failingProbes).toBe("");
 

@@ -3,7 +3,7 @@ import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { repeated, repetition } from "../../support/lane-sampling.js";
 
 const KNEX = "node node_modules/knex/bin/cli.js";
 const migration = (change: string) =>
@@ -75,5 +75,24 @@ it.for(Array.from({ length: repeated(1, 10) }, (_, at) => at + 1))(
     expect(await migrate.exited, migrate.err).toBe(0);
     expect(await visit(ports[2])).toEqual({ id: 4, page: "/" });
     expect(await machines[0].query("SELECT name FROM knex_migrations")).toEqual(["1.js", "2.js"]);
+  },
+);
+
+it(
+  "RN-5 restarts the commands that lose a race to migrate, and not the winner",
+  repetition(),
+  async () => {
+    const files = {
+      "app.cjs": `const fs = require("fs"), db = require("better-sqlite3")("app.db");
+      if (!fs.existsSync("tried")) { fs.writeFileSync("tried", ""); db.exec("CREATE TABLE t (v)"); }
+      db.exec("INSERT INTO t VALUES (1)");
+      console.log("serving"); setInterval(() => {}, 1000);`,
+    };
+    const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env, files));
+    const runs = machines.map((one) => one.run(["node", "app.cjs"], ["--instances", "all"]));
+    for (const run of runs) await run.prints("serving");
+    const failures = runs.map(({ err }) => err.split("[application_failed]").length - 1);
+    expect(failures.sort()).toEqual([0, 1, 1]);
+    expect(await machines[0].query("SELECT count(*) FROM t")).toEqual(["3"]);
   },
 );

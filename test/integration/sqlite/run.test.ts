@@ -72,25 +72,32 @@ it("RN-6 restarts the instance after an import, whose content its cache lacks", 
   expect(run.err).not.toContain("application_failed");
 });
 
-it("serves only while the command listens on PORT, forwards signals, and reports a failure", async () => {
+it("serves only while the command listens on PORT, forwards signals, and reports a hang and a failure", async () => {
   const [port, admin] = await freePorts(2);
   const machine = new Machine(
     { PORT: `${port}`, NORNICDB_ADMIN_ADDR: `127.0.0.1:${admin}` },
     {
       "app.cjs": `if (require("fs").existsSync("broken")) process.exit(3);
       process.on("SIGHUP", () => require("net").createServer().listen(process.env.PORT, "127.0.0.1"));
+      process.on("SIGWINCH", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0));
       console.log("waiting"); setInterval(() => {}, 1000);`,
     },
   );
   const get = (route: string) => fetch(`http://127.0.0.1:${admin}${route}`);
-  const codes = async () =>
-    (await (await get("/health")).json()).replication.problems.map(({ code }) => code);
+  const codes = async () => {
+    const health = await (await get("/health")).json();
+    expect(health.replication, JSON.stringify(health)).toBeDefined();
+    return health.replication.problems.map(({ code }) => code);
+  };
   const run = machine.run(["node", "app.cjs"]);
   await run.prints("waiting");
   expect((await get("/serving")).status).toBe(503);
   expect(await codes()).toContain("application_starting");
   run.child.kill("SIGHUP");
   await until("the member serves", async () => (await get("/serving")).ok);
+  run.child.kill("SIGWINCH");
+  await expect.poll(codes).toContain("application_blocked");
+  expect([(await get("/serving")).status, (await get("/livez")).status]).toEqual([503, 503]);
   machine.write("broken", "");
   run.child.kill("SIGUSR2");
   await run.prints("exited with code 3");
