@@ -8,6 +8,8 @@ export const SUPERVISOR_LIMITS = {
   failuresMax: 3,
   /** The time between SIGTERM and SIGKILL for processes that can no longer use the database. */
   fencedStopMs: 2_000,
+  /** How long an instance stays suspended while its node tries to renew a lapsed lease. */
+  suspensionMsMax: 5_000,
   /** How often a member without an instance asks the others for their reports. */
   surveyMs: 1_000,
   surveyTimeoutMs: 500,

@@ -35,7 +35,7 @@ export interface Instance extends InstanceHealth {
   readonly exited: Promise<Exit>;
   /** Resolves after `exited`, when no process is left. */
   readonly gone: Promise<void>;
-  signal(signal: StopSignal | "SIGKILL"): void;
+  signal(signal: StopSignal | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
   /** Closes its sessions, and resolves when its writes have settled. Idempotent. */
   fence(): Promise<void>;
 }
@@ -96,11 +96,17 @@ export class Supervisor {
       const text = "This member is ready, and runs the application while it leads";
       this.#deps.logger.log("info", "application_standby", text);
     }
+    const { replicator } = node;
+    const isDeposed = (): boolean => replicator.leaderId() !== replicator.nodeId();
+    replicator.onEvent(() => {
+      if (this.#state.suspension !== undefined && isDeposed()) this.#input({ kind: "revoked" });
+    });
     node.whileLeader(({ term, signal }) => {
-      signal.addEventListener("abort", () => this.#input({ kind: "revoked" }));
+      const onAbort = (): void => this.#input({ kind: isDeposed() ? "revoked" : "lapsed" });
+      signal.addEventListener("abort", onAbort);
       this.#input({ kind: "granted", mandate: { term } });
     });
-    if (node.replicator.mode() !== "standalone") this.#scheduleSurvey();
+    if (replicator.mode() !== "standalone") this.#scheduleSurvey();
   }
 
   /** Ends the instance, which can use the database until it exits. The caller then closes the node. */
@@ -135,9 +141,13 @@ export class Supervisor {
       const timeout = (): void => this.#input({ kind: "timeout" });
       this.#cancelTimeout = this.#deps.timers.after(deadlineMs - step.nowMs, timeout);
     }
-    if (input.kind === "revoked" && wasRunning) {
+    const isRunning = this.#state.phase.name === "running";
+    if (wasRunning && !isRunning && ["revoked", "granted", "timeout"].includes(input.kind)) {
       const text = "The application stops, because this node no longer leads";
       this.#deps.logger.log("warn", "application_deposed", text);
+    } else if (wasRunning && isRunning && input.kind === "granted") {
+      const text = "The application was suspended until this node had renewed its lease";
+      this.#deps.logger.log("warn", "application_resumed", text);
     }
     for (const effect of step.effects) this.#perform(effect);
   }
@@ -152,6 +162,12 @@ export class Supervisor {
         if (effect.signal === "SIGKILL")
           logger.log("warn", "application_killed", "The application did not stop, and is killed");
         this.#current().signal(effect.signal);
+        break;
+      case "suspend":
+        this.#current().signal("SIGSTOP");
+        break;
+      case "resume":
+        this.#current().signal("SIGCONT");
         break;
       case "fence":
         void this.#current().fence();

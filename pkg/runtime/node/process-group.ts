@@ -37,13 +37,15 @@ export class ProcessGroup {
   }
 
   /**
-   * SIGINT reaches every process, as from a terminal, and so does SIGKILL. Other signals reach only the
-   * first: a wrapper such as npm forwards them, and many programs exit at once at a second SIGTERM.
+   * SIGINT reaches every process, as from a terminal, and so do SIGKILL, SIGSTOP and SIGCONT. Other
+   * signals reach only the first: a wrapper such as npm forwards them, and many programs exit at once
+   * at a second SIGTERM. Windows cannot suspend a process.
    */
   signal(signal: NodeJS.Signals): void {
     if (signal === "SIGKILL") this.#killedAtMs = Math.min(this.#killedAtMs, performance.now());
     this.#isInterrupted ||= signal === "SIGINT";
-    if (HAS_GROUPS && (signal === "SIGINT" || signal === "SIGKILL")) this.#signalAll(signal);
+    if (signal === "SIGSTOP" || signal === "SIGCONT") this.#signalAll(signal);
+    else if (HAS_GROUPS && (signal === "SIGINT" || signal === "SIGKILL")) this.#signalAll(signal);
     else this.#child?.kill(signal);
   }
 

@@ -56,6 +56,8 @@ export interface Survey {
 export interface SupervisorState {
   phase: Phase;
   mandate: Mandate | undefined;
+  /** The running instance is suspended, until its mandate in `term` returns or `untilMs`. */
+  suspension: (Mandate & { readonly untilMs: number }) | undefined;
   /** The supervisor stops as soon as the instance has ended. */
   isStopping: boolean;
   /** Consecutive starts that failed before they were stable. */
@@ -72,6 +74,8 @@ export interface SupervisorState {
 
 export type SupervisorInput =
   | { readonly kind: "granted"; readonly mandate: Mandate }
+  /** The mandate has ended, but this node may regain it in the same term. */
+  | { readonly kind: "lapsed" }
   | { readonly kind: "exited"; readonly exit: Exit }
   | { readonly kind: "stop"; readonly signal: StopSignal }
   /** An import has replaced the database, so the instance's caches are stale. */
@@ -83,6 +87,7 @@ export type SupervisorInput =
 export type SupervisorEffect =
   | { readonly kind: "start"; readonly mandate: Mandate }
   | { readonly kind: "signal"; readonly signal: StopSignal | "SIGKILL" }
+  | { readonly kind: "suspend" | "resume" }
   /** Closes the instance's sessions. `settle` also waits for its writes, and then inputs `settled`. */
   | { readonly kind: "fence" | "settle" }
   | { readonly kind: "take over"; readonly from: string; readonly hasCommand: boolean }
@@ -107,6 +112,7 @@ export function initialState(): SupervisorState {
   return {
     phase: { name: "idle" },
     mandate: undefined,
+    suspension: undefined,
     isStopping: false,
     failures: 0,
     lastFailure: undefined,
@@ -118,8 +124,9 @@ export function initialState(): SupervisorState {
 }
 
 /** When the core needs the input `timeout`. */
-export function deadlineOf({ phase }: SupervisorState): number | undefined {
-  return "untilMs" in phase ? phase.untilMs : undefined;
+export function deadlineOf({ phase, suspension }: SupervisorState): number | undefined {
+  const untilMs = "untilMs" in phase ? phase.untilMs : undefined;
+  return suspension ? Math.min(suspension.untilMs, untilMs ?? Number.POSITIVE_INFINITY) : untilMs;
 }
 
 /** The delay after the given number of consecutive attempts. */

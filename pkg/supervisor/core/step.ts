@@ -30,6 +30,12 @@ function handle(step: SupervisorStep, input: SupervisorInput): void {
       state.mandate = input.mandate;
       state.restartAtMs = step.nowMs;
       state.leaderWithoutCommand = undefined;
+      if (state.suspension === undefined) break;
+      if (state.suspension.term === input.mandate.term) resume(step);
+      else fenceAndTerminate(step);
+      break;
+    case "lapsed":
+      onLapse(step);
       break;
     case "revoked":
       state.mandate = undefined;
@@ -52,6 +58,7 @@ function handle(step: SupervisorStep, input: SupervisorInput): void {
       break;
     case "stop":
       state.isStopping = true;
+      if (state.suspension !== undefined) fenceAndTerminate(step);
       terminate(step, input.signal, step.options.stopTimeoutMs);
       break;
     case "kill":
@@ -88,6 +95,26 @@ function advance({ state, options, nowMs, effects }: SupervisorStep): void {
   }
 }
 
+/**
+ * RN-8: a stall of one second can outlast the lease, and a restart takes many applications much
+ * longer. A suspended instance does nothing beside a successor that this node does not know of yet.
+ */
+function onLapse(step: SupervisorStep): void {
+  const { state, options, nowMs, effects } = step;
+  const { mandate } = state;
+  invariant(mandate !== undefined, "only a granted mandate lapses");
+  state.mandate = undefined;
+  if (state.phase.name === "running") {
+    state.suspension = { term: mandate.term, untilMs: nowMs + options.limits.suspensionMsMax };
+    effects.push({ kind: "suspend" });
+  } else fenceAndTerminate(step);
+}
+
+function resume({ state, effects }: SupervisorStep): void {
+  state.suspension = undefined;
+  effects.push({ kind: "resume" });
+}
+
 /** An exit that the supervisor has requested is neither a success nor a failure. */
 function onExit(step: SupervisorStep, exit: Exit): void {
   const { state, options, nowMs, effects } = step;
@@ -108,6 +135,10 @@ function onExit(step: SupervisorStep, exit: Exit): void {
 function onTimeout(step: SupervisorStep): void {
   const { state, nowMs } = step;
   if (nowMs < (deadlineOf(state) ?? Number.POSITIVE_INFINITY)) return;
+  if (state.suspension !== undefined && nowMs >= state.suspension.untilMs) {
+    fenceAndTerminate(step);
+    return;
+  }
   if (state.phase.name !== "running") {
     kill(step);
     return;
@@ -124,6 +155,7 @@ function fenceAndTerminate(step: SupervisorStep): void {
   if (name !== "running" && name !== "terminating") return;
   terminate(step, "SIGTERM", step.options.limits.fencedStopMs);
   step.effects.push({ kind: "fence" });
+  if (step.state.suspension !== undefined) resume(step);
 }
 
 /** Signals a running instance once. A later call can only shorten the time that it has left. */

@@ -1,8 +1,11 @@
+import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { NORNICD } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
+import { until } from "../../harness/until.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
 
 const KNEX = "node node_modules/knex/bin/cli.js";
@@ -29,6 +32,26 @@ it("RN-1 RN-2 moves the instance at a planned stop and after a kill, without los
   const killed = await nextWriter(machines);
   await killed.current.signal("SIGKILL");
   await checkLedger(machines, await nextWriter(machines));
+});
+
+it("RN-8 keeps the instance through a lapse of the lease", requires("linux"), async () => {
+  // Without an arbiter, the standby's responses are the primary's lease.
+  const settings = { NORNICDB_CLUSTER_HA_HEARTBEAT_MS: "200", NORNICDB_CLUSTER_HA_LEASE_TTL: "1s" };
+  const machines = (await clusterEnvironments("ha_standby", settings)).map(
+    (one) => new Machine(one),
+  );
+  for (const machine of machines) machine.run(["sh", "-c", "node ledger.cjs; exit $?"]);
+  const active = await nextWriter(machines);
+  const standby = machines.find((one) => one !== active).current.child;
+  const state = () => readFileSync(`/proc/${active.instance.pid}/stat`, "latin1").split(" ")[2];
+  standby.kill("SIGSTOP");
+  await until("the instance is suspended", async () => state() === "T");
+  standby.kill("SIGCONT");
+  await active.current.prints("[application_resumed]");
+  expect(await nextWriter(machines)).toBe(active);
+  expect(active.current.printed("started")).toHaveLength(1);
+  expect(active.current.printed("failed")).toEqual([]);
+  await checkLedger(machines, active);
 });
 
 it("RN-3 takes over from a primary without a command", async () => {

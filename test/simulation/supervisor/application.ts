@@ -26,6 +26,8 @@ export class SimInstance implements Instance {
   readonly blockedMs = () => 0;
   isSignalled = false;
   isGone = false;
+  /** Defined from SIGSTOP until SIGCONT. */
+  suspension: ReturnType<typeof deferred<void>> | undefined;
   /** The last write of its handler for SIGTERM: undefined until that has ended. */
   farewell: boolean | undefined;
   readonly #exit = deferred<Exit>();
@@ -62,10 +64,21 @@ export class SimInstance implements Instance {
   }
 
   signal(signal: string): void {
-    this.isSignalled = true;
     this.world.trace?.(`${this.machine.name} instance ${this.number} gets ${signal}`);
-    if (signal === "SIGKILL") this.exit({ isSuccess: false, text: "was ended by SIGKILL" });
-    else if (!this.machine.ignoresSignals) void this.#shutDown();
+    if (signal === "SIGSTOP") this.suspension = deferred();
+    else if (signal === "SIGCONT") this.#resume();
+    else {
+      this.isSignalled = true;
+      if (signal === "SIGKILL") this.exit({ isSuccess: false, text: "was ended by SIGKILL" });
+      else if (!this.machine.ignoresSignals) void this.#shutDown();
+    }
+  }
+
+  #resume(): void {
+    if (!this.isSignalled && this.number < this.world.instances.length)
+      this.world.violate("overlap", `instance ${this.number} resumes beside its successor`);
+    this.suspension?.resolve();
+    this.suspension = undefined;
   }
 
   fence(): Promise<void> {
@@ -117,6 +130,7 @@ export class SimInstance implements Instance {
   }
 
   async #execute(sql: string): Promise<void> {
+    await this.suspension?.promise;
     const { value, state: _state, ...failure } = await this.#session.execute(sql, []);
     if (value === undefined) throw new Error(JSON.stringify(failure));
   }

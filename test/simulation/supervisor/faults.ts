@@ -94,6 +94,17 @@ export const FAULTS = {
     if (active.isSignalled) world.violate("needless restart", "after a brief stall");
   },
 
+  /** As when the host of all virtual machines is overloaded. It outlasts the leader's lease. */
+  async "stall of all machines"(world, active) {
+    const termOf = async () => (await active.machine.member.replicator.health()).term;
+    const term = await termOf();
+    const stall = world.hold(world.random.between(1_300, 2_500));
+    await Promise.all(world.machines.map((one) => suspended(one, () => stall)));
+    await world.hold(1_000);
+    if (active.isSignalled && (await termOf()) === term)
+      world.violate("needless restart", "after a stall in which the leader kept its term");
+  },
+
   async crash(world, active) {
     active.exit(FAILURE);
     await world.hold(100);

@@ -8,7 +8,7 @@ const FIRST = Number(process.env.SIM_SEED ?? 1);
 const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);
 
 it.each(["raft", "pair", "primary region"] as const)(
-  "RN-1 RN-2 RN-4 RN-5 the core settles on one instance after any faults: %s",
+  "RN-1 RN-2 RN-4 RN-5 RN-8 the core settles on one instance after any faults: %s",
   (layout) => {
     for (const seed of seeds(runsOf(2_000)))
       expect(runModel(layout, seed), `seed ${seed}`).toEqual([]);

@@ -34,6 +34,7 @@ interface Instance {
   stage: "running" | "exited" | "gone" | "settled";
   isSignalled: boolean;
   isFenced: boolean;
+  isSuspended: boolean;
 }
 
 /** One process of a member. */
@@ -52,6 +53,7 @@ class Member {
   hasFailedRepeatedly = false;
   #failedAtMs = Number.NEGATIVE_INFINITY;
   #mustStop = false;
+  #suspensions = 0;
   #cancelTimeout: (() => void) | undefined;
 
   constructor(
@@ -71,16 +73,20 @@ class Member {
   }
 
   get isServing(): boolean {
-    return this.isUp && this.instance?.stage === "running" && !this.instance.isSignalled;
+    const { stage, isSignalled, isSuspended } = this.instance ?? {};
+    return this.isUp && stage === "running" && !isSignalled && !isSuspended;
   }
 
   setTask(term: number | undefined): void {
     if (!this.hasCommand || term === this.taskTerm) return;
     const previous = this.taskTerm;
     this.taskTerm = undefined;
-    if (previous !== undefined) this.#input({ kind: "revoked" });
-    const { stage, isSignalled, isFenced } = this.instance ?? {};
-    if (stage === "running" && !(isSignalled && isFenced) && this.state.phase.name !== "stopped")
+    // A leader whose lease lapses cannot tell whether it has been replaced.
+    if (previous !== undefined)
+      this.#input({ kind: this.model.random.pick(["revoked", "lapsed"]) });
+    const { stage, isSignalled, isFenced, isSuspended } = this.instance ?? {};
+    const isHarmless = isSuspended || (isSignalled && isFenced);
+    if (stage === "running" && !isHarmless && this.state.phase.name !== "stopped")
       this.model.violate("overlap", `the instance of ${this.id} outlasts its leader task`);
     this.taskTerm = term;
     this.#failedAtMs = Number.NEGATIVE_INFINITY;
@@ -137,7 +143,12 @@ class Member {
       if (effect.signal === "SIGKILL" || model.random.chance(3, 4))
         this.#later([0, 100, 400], () => this.exit(model.random.chance(1, 2), instance));
     } else if (effect.kind === "fence") instance.isFenced = true;
-    else if (effect.kind === "settle")
+    else if (effect.kind === "suspend") this.#suspend(instance);
+    else if (effect.kind === "resume") {
+      instance.isSuspended = false;
+      if (instance.term !== this.taskTerm && !(instance.isSignalled && instance.isFenced))
+        model.violate("overlap", `the instance of ${this.id} resumes without its leader task`);
+    } else if (effect.kind === "settle")
       this.#later([0, 0, 3_000], () => {
         instance.stage = "settled";
         this.#input({ kind: "settled" });
@@ -152,6 +163,15 @@ class Member {
     }
   }
 
+  #suspend(instance: Instance): void {
+    instance.isSuspended = true;
+    const count = ++this.#suspensions;
+    this.clock.after(SUPERVISOR_LIMITS.suspensionMsMax + 10, () => {
+      if (instance.isSuspended && count === this.#suspensions)
+        this.model.violate("availability", `the instance of ${this.id} stays suspended`);
+    });
+  }
+
   #start(term: number | undefined): void {
     const { model } = this;
     if ((this.instance?.stage ?? "settled") !== "settled")
@@ -161,7 +181,13 @@ class Member {
     if (this.#mustStop) model.violate("planned stop", `${this.id} starts while it stops`);
     if (this.clock.monotonicMs() - this.#failedAtMs < SUPERVISOR_LIMITS.restartMsMin)
       model.violate("needless restart", `${this.id} restarts without backoff`);
-    const instance: Instance = { term, stage: "running", isSignalled: false, isFenced: false };
+    const instance: Instance = {
+      term,
+      stage: "running",
+      isSignalled: false,
+      isFenced: false,
+      isSuspended: false,
+    };
     this.instance = instance;
     model.starts += 1;
     if (this.isBroken) this.#later([10, 300, 15_000], () => this.exit(false, instance));

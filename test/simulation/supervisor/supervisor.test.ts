@@ -11,7 +11,7 @@ const COUNT = runsOf(96);
 /** A change of timing shifts the seed that exposes a planted bug. */
 const SEARCH_SEEDS = 100;
 
-it.each(LAYOUTS)("RN-1 RN-2 RN-3 RN-4 RN-5 one instance keeps serving: %s", async (layout) => {
+it.each(LAYOUTS)("RN-1 RN-2 RN-3 RN-4 RN-5 RN-8 one instance keeps serving: %s", async (layout) => {
   const found = [];
   for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
     const fault = FAULT_NAMES[(seed + 4 * LAYOUTS.indexOf(layout)) % FAULT_NAMES.length];

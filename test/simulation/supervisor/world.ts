@@ -63,7 +63,8 @@ export class Machine {
       hasAutomaticFailover: true,
       start: (term) => {
         for (const other of world.instances) {
-          const isActive = instances === "one" && !other.isSignalled && !other.machine.isSuspended;
+          const isSuspended = other.machine.isSuspended || other.suspension !== undefined;
+          const isActive = instances === "one" && !other.isSignalled && !isSuspended;
           if (other.isAlive && (isActive || other.machine === this))
             world.violate("overlap", `${this.name} starts beside ${other.machine.name}`);
         }
