@@ -172,6 +172,10 @@ describe.each(["raft", "ha_standby"] as const)("in %s", (mode) => {
     for (let round = 0; round < ROUNDS; round += 1) {
       // The new release leads and the survivors throw, and then the reverse.
       const leader = round % 2 === 0 ? "a" : "b";
+      // DR-24: a member that is still verifying its copy would hand the leadership back.
+      await members.leader();
+      await ledger.pay("valid");
+      await members.call(leader, "payments");
       await ledger.lead(leader);
       const calls = ["valid", "bad", "valid"].map((kind) => ledger.pay(kind, [leader]));
       await (round % 4 < 2 ? calls[1] : sleep(round));
