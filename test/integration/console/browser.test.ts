@@ -19,6 +19,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { until, untilSucceeds } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
 const TOKENS = {
@@ -416,28 +417,32 @@ describe("the console in Chromium", requires("chromium"), () => {
       expect(await rowsOf("MATCH (n:Once) RETURN count(n)")).toEqual([[1]]);
     });
 
-    it("draws a bounded part of 100,000 rows and of 10,000 neighbours, and says what it left out", async () => {
-      await rowsOf(
-        "CREATE (h:Hub {name: 'hub'}) WITH h UNWIND range(1, 10000) AS i CREATE (h)-[:TO]->()",
-      );
-      const page = await openAs("admin");
-      await runStatement(page, "UNWIND range(1, 100000) AS i RETURN i");
-      await sees(page, "Showing the first 10,000 of 100,000 rows");
-      await button(page, "Next page").click();
-      await sees(page, "101–200 of 10,000");
-      expect(await page.getByRole("cell").count()).toBe(100);
+    it(
+      "draws a bounded part of 100,000 rows and of 10,000 neighbours, and says what it left out",
+      repetition(),
+      async () => {
+        await rowsOf(
+          "CREATE (h:Hub {name: 'hub'}) WITH h UNWIND range(1, 10000) AS i CREATE (h)-[:TO]->()",
+        );
+        const page = await openAs("admin");
+        await runStatement(page, "UNWIND range(1, 100000) AS i RETURN i");
+        await sees(page, "Showing the first 10,000 of 100,000 rows");
+        await button(page, "Next page").click();
+        await sees(page, "101–200 of 10,000");
+        expect(await page.getByRole("cell").count()).toBe(100);
 
-      await runStatement(page, "MATCH (h:Hub) RETURN h");
-      await button(page, "hub").click();
-      await sees(page, "50 of 10,000 drawn");
-      await button(page, "Draw more").click();
-      await sees(page, "100 of 10,000 drawn");
-      await runStatement(page, "MATCH path = (:Hub)-->() RETURN path");
-      await sees(page, "not drawn: 9,701 nodes and 9,701 relationships");
-      expect(await page.locator(".node").count()).toBe(300);
-      for (const _ of [1, 2, 3]) await button(page, "Zoom out").click();
-      expect(await page.locator(".hub-captions text").first().textContent()).toBe("hub");
-    });
+        await runStatement(page, "MATCH (h:Hub) RETURN h");
+        await button(page, "hub").click();
+        await sees(page, "50 of 10,000 drawn");
+        await button(page, "Draw more").click();
+        await sees(page, "100 of 10,000 drawn");
+        await runStatement(page, "MATCH path = (:Hub)-->() RETURN path");
+        await sees(page, "not drawn: 9,701 nodes and 9,701 relationships");
+        expect(await page.locator(".node").count()).toBe(300);
+        for (const _ of [1, 2, 3]) await button(page, "Zoom out").click();
+        expect(await page.locator(".hub-captions text").first().textContent()).toBe("hub");
+      },
+    );
 
     it("steps through earlier statements with Ctrl+Up, and back to the draft", async () => {
       const page = await openAs("admin");

@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { useCypherServer } from "../../harness/cypher-server.js";
 import { openGraph } from "../../harness/library.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 const { rows, value } = useCypherServer();
 
@@ -56,7 +57,7 @@ describe("a volatile expression is evaluated once", () => {
   });
 });
 
-it("QU-32 UUIDs do not repeat between statements", async () => {
+it("QU-32 UUIDs do not repeat between statements", repetition(), async () => {
   // With a 32-bit seed, statements × UUIDs / 2^32 pairs of statements share UUIDs: here about four.
   const graph = await openGraph({ settings: { "cluster.threads": "single" } });
   onTestFinished(() => graph.close());

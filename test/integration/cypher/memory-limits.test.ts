@@ -8,6 +8,7 @@ import neo4j from "neo4j-driver";
 import { expect, it, onTestFinished } from "vitest";
 import { startNornicd } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 const HEAP = "--max-old-space-size=512";
 const SETTING = /NORNICDB_QUERY_MEMORY_BYTES/;
@@ -60,8 +61,11 @@ it("under a small heap, a query that needs too much fails alone and is not retri
   expect((await node.kill("SIGTERM")).code).toBe(0);
 });
 
-it("an application that embeds the graph survives the same queries on its own thread", async () => {
-  const program = `
+it(
+  "an application that embeds the graph survives the same queries on its own thread",
+  repetition(),
+  async () => {
+    const program = `
     const [library, dataDir, queries] = process.argv.slice(1);
     const { openGraph } = await import(library);
     const graph = await openGraph({ dataDir, env: { NORNICDB_CLUSTER_THREADS: "single" } });
@@ -70,21 +74,22 @@ it("an application that embeds the graph survives the same queries on its own th
       outcomes.push(await graph.query(query).then(() => "ok", (error) => error.message));
     await graph.close();
     console.log(JSON.stringify(outcomes));`;
-  const queries = JSON.stringify([SETUP, ...TOO_LARGE.map(([query]) => query), "RETURN 1"]);
-  const library = pathToFileURL(resolve("dist/lib/index.js")).href;
-  const options = [
-    HEAP,
-    "--input-type=module",
-    "-e",
-    program,
-    library,
-    temporaryDirectory(),
-    queries,
-  ];
-  const { stdout } = await promisify(execFile)(process.execPath, options);
-  expect(JSON.parse(stdout)).toEqual([
-    "ok",
-    ...TOO_LARGE.map(([, message]) => expect.stringMatching(message)),
-    "ok",
-  ]);
-});
+    const queries = JSON.stringify([SETUP, ...TOO_LARGE.map(([query]) => query), "RETURN 1"]);
+    const library = pathToFileURL(resolve("dist/lib/index.js")).href;
+    const options = [
+      HEAP,
+      "--input-type=module",
+      "-e",
+      program,
+      library,
+      temporaryDirectory(),
+      queries,
+    ];
+    const { stdout } = await promisify(execFile)(process.execPath, options);
+    expect(JSON.parse(stdout)).toEqual([
+      "ok",
+      ...TOO_LARGE.map(([, message]) => expect.stringMatching(message)),
+      "ok",
+    ]);
+  },
+);

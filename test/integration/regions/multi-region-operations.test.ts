@@ -7,6 +7,7 @@ import { RegionsCluster } from "../../harness/regions-cluster.js";
 import { runNode } from "../../harness/run-program.js";
 import { until, untilSucceeds } from "../../harness/until.js";
 import { CounterWorkload } from "../../harness/workloads/counter-workload.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 let folder: string;
 let regions: RegionsCluster;
@@ -30,33 +31,38 @@ const urlsOf = (region: string) => () =>
     .filter((id) => id.startsWith(region))
     .map((id) => regions.node(id).url);
 
-it("MR-30, MR-31 two regions of three nodes: no increment is lost or duplicated when both leaders are killed (FC-114)", async () => {
-  regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 3 } });
-  await regions.startAll();
-  for (const id of ["eu", "us"]) await put("eu1", id, { n: 0 });
-  for (const id of ["eu", "us"]) await regions.waitForProperties("us1", id, { n: 0 });
-  const counting = ["eu", "us"].map((region) => new CounterWorkload(urlsOf(region), region, 4));
-  const reach = (more: number) => Promise.all(counting.map((one) => one.waitForMore(more)));
-  await reach(30);
-  for (const region of ["eu", "us"]) {
-    const leader = await regions.leader(region);
-    await regions.kill(leader);
+it(
+  "MR-30, MR-31 two regions of three nodes: no increment is lost or duplicated when both leaders are killed (FC-114)",
+  repetition(),
+  async () => {
+    regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 3 } });
+    await regions.startAll();
+    for (const id of ["eu", "us"]) await put("eu1", id, { n: 0 });
+    for (const id of ["eu", "us"]) await regions.waitForProperties("us1", id, { n: 0 });
+    const counting = ["eu", "us"].map((region) => new CounterWorkload(urlsOf(region), region, 4));
+    const reach = (more: number) => Promise.all(counting.map((one) => one.waitForMore(more)));
     await reach(30);
-    await regions.start(leader);
-    await reach(30);
-  }
-  const totals = await Promise.all(counting.map((one) => one.stop()));
-  for (const [at, region] of ["eu", "us"].entries()) {
-    for (const id of regions.running())
-      await regions.waitForProperties(id, region, { n: totals[at] });
-  }
-  await regions.converged();
-  for (const region of ["eu1", "us1"]) {
-    const verified = await regions.ctl(region, "--json", "verify");
-    expect(JSON.parse(verified.out)).toMatchObject({ equal: true, replicas: { equal: true } });
-  }
-  expect(await regions.conflicts("us1")).toEqual([]);
-}, 240_000);
+    for (const region of ["eu", "us"]) {
+      const leader = await regions.leader(region);
+      await regions.kill(leader);
+      await reach(30);
+      await regions.start(leader);
+      await reach(30);
+    }
+    const totals = await Promise.all(counting.map((one) => one.stop()));
+    for (const [at, region] of ["eu", "us"].entries()) {
+      for (const id of regions.running())
+        await regions.waitForProperties(id, region, { n: totals[at] });
+    }
+    await regions.converged();
+    for (const region of ["eu1", "us1"]) {
+      const verified = await regions.ctl(region, "--json", "verify");
+      expect(JSON.parse(verified.out)).toMatchObject({ equal: true, replicas: { equal: true } });
+    }
+    expect(await regions.conflicts("us1")).toEqual([]);
+  },
+  240_000,
+);
 
 it("MR-18, MR-23, WI-5 a Raft cluster converts to a region in place, and other modes then refuse its directories (FC-161)", async () => {
   regions = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 } });

@@ -10,6 +10,7 @@ import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { runNode, runNornicd } from "../../harness/run-program.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 /*
@@ -145,7 +146,7 @@ it("a region whose bootstrap is only in the log counts as one", async () => {
   await expectItems(dataDir, 5);
 });
 
-it("survives a kill before any rename or removal", async () => {
+it("survives a kill before any rename or removal", repetition(), async () => {
   const preload = path.join(ROOT, "test/harness/faults/kill-at-step.mjs");
   for (let step = 1; ; step += 1) {
     const dataDir = unpack("converted-then-region");

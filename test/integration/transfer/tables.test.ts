@@ -7,6 +7,7 @@ import { openGraph } from "../../harness/library.js";
 import { PostgresProcess } from "../../harness/peers/postgres-process.js";
 import { requires } from "../../harness/prerequisites.js";
 import { TransferNode } from "../../harness/transfer.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 const node = new TransferNode();
 const APPLICATION = new URL("../clients/pg-dump/application.sql", import.meta.url).pathname;
@@ -176,20 +177,25 @@ describe("beside PostgreSQL", requires("psql", "postgres"), () => {
     expect(await dump(await database("copy", node.file("out.sql")))).toBe(await dump(restored));
   });
 
-  it("a dump has tables larger than a transaction, which reference themselves and later tables", async () => {
-    // The rows of `a` exceed the 16 MiB of a transaction, and so do the entries of its unique key.
-    const script = `
+  it(
+    "a dump has tables larger than a transaction, which reference themselves and later tables",
+    repetition(),
+    async () => {
+      // The rows of `a` exceed the 16 MiB of a transaction, and so do the entries of its unique key.
+      const script = `
       CREATE TABLE z (id int PRIMARY KEY);
       CREATE TABLE a (id int PRIMARY KEY, code text UNIQUE, z int NOT NULL REFERENCES z, next int REFERENCES a);
       INSERT INTO z SELECT generate_series(0, 9);
       INSERT INTO a SELECT n, lpad(n::text, 900), n % 10, CASE WHEN n % 500 = 1 THEN 21001 - n END
         FROM generate_series(1, 21000) n`;
-    const original = await database("large", node.file("large-source.sql", script));
-    await node.graph.import(
-      node.file("large.sql.gz", gzipSync(await run("pg_dump", "--no-owner", original))),
-    );
-    const query = "SELECT count(*), sum(id::bigint * z), sum(id::bigint * next), max(code) FROM a";
-    expect(`${(await node.sql(query))[0]?.join("|")}\n`).toBe(await psql(original, "-c", query));
-    expect(await node.sql("SELECT count(*) FROM pg_constraint")).toEqual([["5"]]);
-  });
+      const original = await database("large", node.file("large-source.sql", script));
+      await node.graph.import(
+        node.file("large.sql.gz", gzipSync(await run("pg_dump", "--no-owner", original))),
+      );
+      const query =
+        "SELECT count(*), sum(id::bigint * z), sum(id::bigint * next), max(code) FROM a";
+      expect(`${(await node.sql(query))[0]?.join("|")}\n`).toBe(await psql(original, "-c", query));
+      expect(await node.sql("SELECT count(*) FROM pg_constraint")).toEqual([["5"]]);
+    },
+  );
 });
