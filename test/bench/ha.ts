@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { benchFullSync } from "./ha-full-sync.js";
-import { benchLatency, benchVerification } from "./ha-latency.js";
+import { benchLatency, benchOwnCores, benchVerification } from "./ha-latency.js";
 import { benchWrites } from "./ha-writes.js";
 import { selectCases } from "./support/builds.js";
 
@@ -10,6 +10,7 @@ import { selectCases } from "./support/builds.js";
 export async function run(): Promise<void> {
   const cases = {
     latency: benchLatency,
+    cores: benchOwnCores,
     writes: benchWrites,
     verification: benchVerification,
     "full sync": benchFullSync,

@@ -55,9 +55,9 @@ const RAFT = [
   ...beside("hashicorp/raft", "replicator-graph", "graph", SMALL),
 ];
 const PAIR = beside("Redis", "ha-memory", "StateMachine", inFlight(1, 64, 256), "pair");
+/** dqlite has one connection, so only single calls are comparable. */
 const SQLITE = [
   ["write", 1],
-  ["write", 64],
   ["transaction", 1],
 ].map(
   ([work, width]): Comparison => ({
@@ -91,6 +91,31 @@ function writes(read: ReadSaved, comparisons: readonly Comparison[]): string {
   });
   const head = ["subject", "load", "per second", "median ms", `${first.peer} per second`, "ratio"];
   return command(read(first.file), first.file) + table(head, rows);
+}
+
+function sqlite(read: ReadSaved): string {
+  const concurrent = (field?: string): string =>
+    rounded(read("sqlite").figure("openSqlite write, 64", field));
+  return `${writes(read, SQLITE)}\n| SQLite write | 64 in flight | ${concurrent()} | ${concurrent("p50Ms")} |  |  |`;
+}
+
+/** For each rate, the median latency of a standalone node, and what a pair adds to it. */
+function addedLatencies(saved: Saved) {
+  return [200, Number(saved.variables.BENCH_RATE ?? 2_000)].map((rate) => {
+    const ms = (name: string): number => saved.figure(`${name}, ${rate} writes/s`, "p50Ms");
+    const added = (name: string): number => Math.round(100 * (ms(name) / ms("standalone") - 1));
+    const [sameDisk, ownDisk] = [added("same disk"), added("standby in memory")];
+    return { rate, standaloneMs: ms("standalone"), sameDisk, ownDisk };
+  });
+}
+
+function ownCores(read: ReadSaved): string {
+  const saved = read("ha-own-cores");
+  const head = ["writes per second", "standalone, ms", "same disk, % added", "memory, % added"];
+  return (
+    shell(`${assignments(saved)}BENCH_CASES=cores npm run bench -- ha`) +
+    table(head, addedLatencies(saved).map(Object.values))
+  );
 }
 
 function libsql(read: ReadSaved): string {
@@ -210,9 +235,7 @@ function targets(read: ReadSaved): string {
   const latency = read("ha-latency");
   const sync = read("ha-full-sync");
   const verification = read("ha-verification");
-  const rate = latency.variables.BENCH_RATE ?? 2_000;
-  const medianMs = (kind: string): number => latency.figure(`${kind}, ${rate} writes/s`, "p50Ms");
-  const added = medianMs("async pair") / medianMs("standalone") - 1;
+  const added = Math.max(...addedLatencies(read("ha-own-cores")).map(({ ownDisk }) => ownDisk));
   const delayMs = latency.figure("sending delay", "p99Ms");
   const lag = latency.figure("lag", "p99");
   const entries = Number(sync.variables.BENCH_ENTRIES ?? 1_000_000);
@@ -222,7 +245,7 @@ function targets(read: ReadSaved): string {
   const graph = verification.figure("semi_sync, 64 in flight, no verification");
   const met = (isMet: boolean): string => (isMet ? "yes" : "**no**");
   const rows: Cells[] = [
-    ["median latency that `async` adds, %", "under 5", 100 * added, met(added < 0.05)],
+    ["median latency that `async` adds, %", "under 5", added, met(added < 5)],
     ["sending delay at p99, upper bound in ms", "at most 10", delayMs, met(delayMs <= 10)],
     ["standby's lag at p99, entries", "under 100", lag, met(lag < 100)],
     ["writes per second, map in memory", "at least 10,000", inMemory, met(inMemory >= 10_000)],
@@ -274,8 +297,7 @@ function deployment(read: ReadSaved): string {
     .filter(({ name }) => name.endsWith("restart"))
     .reduce((sum, row) => sum + Number(row.failed), 0);
   const head = ["state", "Raft leader", "follower", "`semi_sync` primary", "standby", "witness"];
-  const etcdMs = rounded(saved.figure("etcd, SIGKILL", "leader"));
-  return `${command(saved, "deployment")}${table(head, rows)}\n\nFailed requests: ${failed}. In the same run, etcd paused for ${etcdMs} ms after \`SIGKILL\`.`;
+  return `${command(saved, "deployment")}${table(head, rows)}\n\nFailed requests: ${failed}.`;
 }
 
 function exceptions(read: ReadSaved): string {
@@ -318,12 +340,13 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   },
   raft: (read) => writes(read, RAFT),
   pair: (read) => writes(read, PAIR),
-  sqlite: (read) => writes(read, SQLITE),
+  sqlite,
   libsql,
   drivers,
   reads,
   failover,
   targets,
+  cores: ownCores,
   recovery,
   deployment,
   exceptions,

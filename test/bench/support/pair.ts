@@ -66,9 +66,13 @@ export async function standbyLag(replicator: Replicator): Promise<number | undef
 }
 
 /** Starts both nodes and waits until the standby is in sync and a write succeeds. */
-export async function openPair(directory: string, more: Environment = {}): Promise<Pair> {
+export async function openPair(
+  directory: string,
+  more: Environment = {},
+  ofStandby: Environment = {},
+): Promise<Pair> {
   const cluster = await pairCluster(directory, more);
-  const starting = cluster.launch("standby");
+  const starting = cluster.launch("standby", { environment: ofStandby });
   const library = await openLibrary(cluster.environmentOf("primary"));
   const server = await starting;
   const close = async () => {
