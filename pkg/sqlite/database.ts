@@ -112,6 +112,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
         calls: machine.writerCalls,
         statements: machine.statements,
         position: () => machine.getWALPosition(),
+        isTrusted: () => this.#isServing && machine.defect === undefined,
       }),
       applyingMs: () => machine.applyingMs,
       withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),

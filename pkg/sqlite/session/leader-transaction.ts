@@ -306,7 +306,7 @@ export class LeaderTransaction {
       const isOpen = await this.#request(
         { kind: "keepalive", id, ...activity },
         silentMs / 3,
-      ).catch(isLeaderError);
+      ).catch((error: ReplicationError) => isLeaderError(error) || error.code === "OVERLOADED");
       if (this.#id !== id || this.#options.signal?.aborted) return;
       if (isOpen) this.#keepAlive(id);
       else this.#lose();

@@ -13,6 +13,8 @@ interface LocalWriterDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly calls: Pick<Remote<LocalHandlers>, "call" | "tell">;
   readonly statements: StatementCounter;
   position(): Position;
+  /** False while the file may differ from the leader's, or the node does not serve. */
+  isTrusted(): boolean;
 }
 
 /** In the node's thread: the node's own writer, on which its transactions run if they can. */
@@ -40,6 +42,7 @@ export class LocalWriter {
     const isBehind = !LOCAL_RULES.hasCaughtUp(position(), index);
     // That statement has lost its lock, and may be endless.
     if (this.statements.running !== undefined) return undefined;
+    if (!this.#deps.isTrusted()) return undefined;
     if (isBehind && clock.monotonicMs() < this.#lagsUntilMs) return undefined;
     const result = deferred<number | undefined>();
     let isLate = false;

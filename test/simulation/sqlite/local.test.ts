@@ -30,12 +30,16 @@ it.for(["raft", "ha_standby", "multi_region"] as const)(
   },
 );
 
-it("LT-1 runs on the leader if that has another version of SQLite", async () => {
-  const cluster = await SqliteCluster.start("raft", SCHEMA);
-  Object.assign(cluster.follower.writer.writer, { engine: "SQLite 3.0.0" });
-  expect(await cluster.run(transact(cluster.follower))).toBe(false);
-  expect(await cluster.rows("SELECT count(*) FROM t")).toEqual([[1n]]);
-});
+it.for(["has another version of SQLite", "does not trust its file"])(
+  "LT-1 a follower that %s runs on the leader",
+  async (cause) => {
+    const cluster = await SqliteCluster.start("raft", SCHEMA);
+    if (cause.includes("trust")) cluster.follower.isTrusted = false;
+    else Object.assign(cluster.follower.writer.writer, { engine: "SQLite 3.0.0" });
+    expect(await cluster.run(transact(cluster.follower))).toBe(false);
+    expect(await cluster.rows("SELECT count(*) FROM t")).toEqual([[1n]]);
+  },
+);
 
 it("LT-1 uses the leader's time", async () => {
   const cluster = await SqliteCluster.start("raft", SCHEMA);

@@ -34,6 +34,7 @@ export class SqliteMember extends SimNode {
   replicator!: AnyReplicator;
   writer!: SimWriter;
   readonly events: string[] = [];
+  isTrusted = true;
   #sender!: Sender;
   #localWriter!: LocalWriter;
 
@@ -58,7 +59,14 @@ export class SqliteMember extends SimNode {
     this.#sender = new Sender(this.replicator, header);
     const { calls, statements, getWALPosition: position } = this.writer;
     const { replicator } = this;
-    this.#localWriter = new LocalWriter({ ...system, replicator, calls, statements, position });
+    this.#localWriter = new LocalWriter({
+      ...system,
+      replicator,
+      calls,
+      statements,
+      position,
+      isTrusted: () => this.isTrusted,
+    });
     return this.replicator.start();
   }
 
