@@ -231,7 +231,7 @@ export class DriverConnection {
     const isDue = !reader.isPinned || nowMs >= this.#confirmedUntilMs;
     if (isDue) this.#confirmedUntilMs = nowMs + DRIVER_LIMITS.activityMs;
     if (!reader.isPinned && node.file.isBlocking && this.#activity === node.activity) {
-      yield* node.file.enterAtLeader();
+      if (!this.#pinAfterEarlyBarrier()) yield* node.file.enterAtLeader();
       node.markRead(this.#handle);
     } else {
       if (isDue) this.#accept(yield* call("confirm", this.#handle));
@@ -240,6 +240,19 @@ export class DriverConnection {
     const { lockIndex } = this.state;
     try {
       if (!reader.isPinned && lockIndex !== undefined) reader.pin(lockIndex);
+      return reader.isPinned;
+    } finally {
+      if (!reader.isPinned) node.file.leave();
+    }
+  }
+
+  /** @returns true with the file held; false also if a write has come between that barrier and the grant */
+  #pinAfterEarlyBarrier(): boolean {
+    const { reader, node } = this;
+    const { hasBarrier, lockIndex } = this.state;
+    if (!hasBarrier || lockIndex === undefined || !node.file.hold()) return false;
+    try {
+      reader.pin(lockIndex);
       return reader.isPinned;
     } finally {
       if (!reader.isPinned) node.file.leave();

@@ -4,6 +4,8 @@ export const DRIVER_LIMITS = {
   /** How long a call is repeated while the cluster is unavailable, in commit timeouts. */
   outageTimeouts: 3,
   pollMs: 25,
+  /** How long a follower's plain BEGIN waits for the barrier that it requests with the lock. */
+  earlyBarrierMs: 250,
   /** The shortest wait for the leader's lock, whose release by this thread may still be in transit. */
   busyMsMin: 100,
   /** How long a transaction that has not written keeps an asynchronous handle of its thread waiting. */

@@ -28,6 +28,8 @@ export interface SessionState {
   readonly lockIndex?: number | undefined;
   /** A plain BEGIN has taken the lock, which SQLite would not have. */
   readonly isYieldable?: boolean;
+  /** The node has passed a `LEADER` barrier since that BEGIN began. */
+  readonly hasBarrier?: boolean;
   readonly direct?: DirectAccess | undefined;
   readonly changes: number;
   readonly lastInsertRowid: bigint;

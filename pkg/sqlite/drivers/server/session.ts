@@ -16,6 +16,7 @@ import { hasWritingCall } from "../../sql/writing-call.js";
 import type { TimeZone } from "../../time-zone.js";
 import type { SqlParams } from "../../values.js";
 import { unknownOutcome } from "../errors.js";
+import { DRIVER_LIMITS } from "../limits.js";
 import type {
   HandleOptions,
   SavedSession,
@@ -40,7 +41,7 @@ export class DriverSession implements LockHolder {
   readonly #options: HandleOptions;
   readonly #connection: ReplicatedConnection;
   /** Defined while a plain BEGIN holds the lock, and its transaction has not written. */
-  #early: { readonly hasRead: boolean } | undefined;
+  #early: { readonly hasRead: boolean; readonly hasBarrier?: boolean } | undefined;
   /** Undefined during a call. */
   #idleSinceMs: number | undefined;
   #yielding: Promise<void> | undefined;
@@ -209,14 +210,26 @@ export class DriverSession implements LockHolder {
   async #beginWithLock(): Promise<ConnectionResult> {
     await this.#lock.acquire(this, 0, false);
     try {
+      const barrier = this.#passEarlyBarrier();
       await acrossOutage(this.#deps, always, () => this.#connection.beginLazily());
-      this.#early = { hasRead: false };
+      this.#early = { hasRead: false, hasBarrier: await barrier };
       return NO_RESULT;
     } catch {
       // A plain BEGIN cannot fail in SQLite, and libraries do not recover if it does. The first
       // statement that needs the lock or the cluster reports the cause.
       return this.#run("BEGIN", []);
     }
+  }
+
+  /**
+   * WG-11 needs a barrier after the start of the transaction, not after the grant. A follower saves a
+   * round trip by requesting both at once. @returns false if the first read needs its own barrier
+   */
+  #passEarlyBarrier(): Promise<boolean> | false {
+    const { replicator, withReaders } = this.#deps;
+    if (!this.#options.isBlocking || replicator.leaderId() === replicator.nodeId()) return false;
+    const options = { level: "LEADER", timeoutMs: DRIVER_LIMITS.earlyBarrierMs } as const;
+    return withReaders(options, async () => true).catch(() => false);
   }
 
   #run(sql: string, params: SqlParams, rowsMax?: number): Promise<ConnectionResult> {
@@ -253,6 +266,7 @@ export class DriverSession implements LockHolder {
       transaction: isAutocommit ? "none" : open,
       lockIndex,
       isYieldable: this.#early !== undefined,
+      hasBarrier: this.#early?.hasBarrier === true,
       direct: this.#early === undefined ? this.#connection.direct : undefined,
       changes,
       lastInsertRowid: BigInt(lastInsertRowid),
