@@ -112,7 +112,7 @@ describe("a change", () => {
   it.each([
     ["docs/architecture/wal.md", []],
     ["README.md", ["package", "clone"]],
-    ["docs/tutorial.md", ["tutorial"]],
+    ["test/installed/tutorial-modes.test.ts", ["tutorial"]],
     ["test/chaos/ha-pause.test.ts", ["chaos/ha-pause"]],
   ])("of %s repeats these undivided steps of a release: %j", (file, names) => {
     const steps = affectedBy([file], RELEASE_STEPS, ROOT);

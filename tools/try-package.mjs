@@ -1,7 +1,7 @@
 // Installs the package in an empty directory under a given version of Node, and uses it there.
 // usage: try-package [--node VERSION[,VERSION…]] [--from file|git|clone[,…]] [--modes MODE[,…]]
 //                    [--tests FILTER] [--tutorial] [--frameworks] [--clients]
-// The last three execute the tutorial, the recipes and the clients of docs/guides/failover.md
+// The last three execute services in every mode, the recipes and the clients of docs/guides/failover.md
 // instead of the usual programs.
 // `git` and `clone` use the last commit; `clone` runs `npm start` and `npm test` in a fresh clone.
 import { spawn } from "node:child_process";

@@ -121,9 +121,11 @@ class Run {
       await pause();
       cluster.isolate(leader, false);
     } else if (fault === "change of leader") await Promise.allSettled([admin.transferLeadership()]);
-    else if (fault === "snapshot")
-      await admin.reseed((own === leader ? cluster.follower : own).name);
-    else {
+    else if (fault === "snapshot") {
+      // Only the members of its own region know a node.
+      const { replicator, name } = own === leader ? cluster.follower : own;
+      await (replicator as RaftReplicator).reseed(name);
+    } else {
       const toGate = (request) => admin.order(COORDINATE_ACTION, { request, timeoutMs: 1_000 });
       const { holder } = await toGate({ kind: "status" });
       if (holder) await toGate({ kind: "rollback", id: holder.id });
