@@ -13,8 +13,6 @@ const CASES = {
   "driver follower reads, 20": ["driver follower reads, 1"],
   "driver write": ["openSqlite write, 1"],
   "driver write, sqlite3": ["openSqlite write, 1"],
-  "driver inserts, 1000": [],
-  "driver follower inserts, 1000": [],
 };
 
 /** Measures the time and the memory of a process up to its first write, on a single node. */

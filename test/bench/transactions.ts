@@ -19,8 +19,7 @@ const VOTERS = ["a", "b", "c"];
 const CLIENT = fileURLToPath(new URL("./support/transaction-client.js", import.meta.url));
 const DELAY_MS = Number(process.env.BENCH_DELAY_MS ?? 0);
 const SELECTED = new RegExp(process.env.BENCH_CASES ?? "");
-/** The JIT compiler needs some thousands of calls in each thread. */
-const WARM_UP_ROUNDS = 2;
+const WARM_UP_ROUNDS = 1;
 
 /** Finds the port of the application that a round measures. */
 type Subject = () => Promise<number>;
@@ -94,7 +93,7 @@ async function startAlone(name: string, target: string): Promise<Record<string, 
 
 async function measure(subjects: Readonly<Record<string, Subject>>): Promise<Figures[]> {
   const rows: Figures[] = [];
-  for (const work of Object.keys(WORK)) {
+  for (const work of DELAY_MS === 0 ? Object.keys(WORK) : ["5 reads", "30 statements"]) {
     const cases = Object.entries(subjects)
       .map(([name, subject]) => ({ name: `${work}: ${name}`, subject, runs: [] as number[] }))
       .filter(({ name }) => SELECTED.test(name));

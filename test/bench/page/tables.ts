@@ -175,16 +175,31 @@ function drivers(read: ReadSaved): string {
         "`db.execute`",
         "openSqlite write, 1",
       ),
-      ["a transaction of 1,000 inserts on the leader", ms("driver inserts, 1000"), "", ""],
-      compared(
-        "that transaction on a follower",
-        "driver follower inserts, 1000",
-        "the leader",
-        "driver inserts, 1000",
-      ),
     ],
   );
   return `${command(saved, "sqlite-drivers")}${times}\n\nOn a single node, the preload adds ${added("ms")} ms and ${added("mib")} MiB up to the first write.`;
+}
+
+function transactions(read: ReadSaved): string {
+  const [near, far] = [read("transactions"), read("transactions-delayed")];
+  const row = (saved: Saved, work: string, title = work): Cells => {
+    const postgresMs = saved.figure(`${work}: postgres`, "ms");
+    const ratios = ["preload", "run"].flatMap((way) =>
+      ["leader", "follower"].map((role) =>
+        (saved.figure(`${work}: ${way}, ${role}`, "ms") / postgresMs).toFixed(2),
+      ),
+    );
+    return [title, postgresMs, ...ratios];
+  };
+  const head = ["work", "PostgreSQL, ms", "leader", "follower", "leader, `run`", "follower, `run`"];
+  const rows = [
+    ...["1 read", "1 insert", "5 reads", "30 statements", "2,000 inserts"].map((work) =>
+      row(near, work),
+    ),
+    ...["5 reads", "30 statements"].map((work) => row(far, work, `${work}, with a delay`)),
+  ];
+  const commands = [near, far].map((saved) => `${assignments(saved)}npm run bench -- transactions`);
+  return shell(...commands) + table(head, rows);
 }
 
 function reads(read: ReadSaved): string {
@@ -343,6 +358,7 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   sqlite,
   libsql,
   drivers,
+  transactions,
   reads,
   failover,
   targets,

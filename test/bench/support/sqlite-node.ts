@@ -79,13 +79,6 @@ async function driverCases(): Promise<Cases> {
   const write = db.prepare(WRITE);
   const read = db.prepare(READ);
   const readRows = (length: number): unknown => Array.from({ length }, () => read.get(nextKey()));
-  const insertRows = db.transaction(() => Array.from({ length: 1_000 }, () => write.run(value)));
-  const inserts = (): Measured => {
-    const startMs = performance.now();
-    insertRows();
-    const p50Ms = performance.now() - startMs;
-    return { opsPerSecond: 1_000 / p50Ms, p50Ms, p99Ms: Number.NaN, cpuCores: 0 };
-  };
   const run = promisify(other.run).bind(other);
   return {
     leads: () => leads,
@@ -94,8 +87,6 @@ async function driverCases(): Promise<Cases> {
     "write, sqlite3": () => closedLoop(1, () => run(WRITE, value)),
     "follower reads, 1": () => closedLoop(1, () => nextTurn(readRows(1))),
     "follower reads, 20": () => closedLoop(1, () => nextTurn(readRows(20))),
-    "inserts, 1000": inserts,
-    "follower inserts, 1000": inserts,
   };
 }
 
