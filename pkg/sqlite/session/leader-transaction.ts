@@ -242,6 +242,7 @@ export class LeaderTransaction {
 
   /** @returns the transcript, if the leader's writer does not have the transaction */
   async #finish(): Promise<Uint8Array | undefined> {
+    this.#checkTerm();
     if (this.#place.name === "granted") await this.#open(this.#place).catch(throwAsLoss);
     const place = this.#place;
     if (place.name === "lost") throw await this.#askForLoss();

@@ -24,12 +24,14 @@ describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
     await cluster.run(runAll(open, "BEGIN IMMEDIATE", insert("open")));
     await cluster.run((leader.replicator as RaftReplicator).transferLeadership());
     await cluster.time.advance(500);
-    for (const [connection, sql, code] of [
-      [open, "COMMIT", "SQLITE_ABORT_ROLLBACK"],
-      [fenced(), insert("autocommit"), "NOT_LEADER"],
-      [fenced(), "BEGIN IMMEDIATE", "NOT_LEADER"],
+    for (const [connection, sql] of [
+      [open, "COMMIT"],
+      [fenced(), insert("autocommit")],
+      [fenced(), "BEGIN IMMEDIATE"],
     ] as const)
-      await expect(cluster.run(connection.execute(sql)), sql).rejects.toMatchObject({ code });
+      await expect(cluster.run(connection.execute(sql)), sql).rejects.toMatchObject({
+        code: "NOT_LEADER",
+      });
     expect(await cluster.rows("SELECT v FROM t")).toEqual([]);
   });
 
