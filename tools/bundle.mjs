@@ -95,9 +95,7 @@ export async function bundle(root) {
         chunkNames: entryPoints === UNPUBLISHED ? "own-[name]-[hash]" : "[name]-[hash]",
         bundle: true,
         splitting: true,
-        // Saves a quarter of the size. Names are kept, for stack traces.
-        minifyWhitespace: true,
-        lineLimit: 200,
+        // Not minified, because Node.js prints the line that threw an uncaught error.
         format: "esm",
         platform: "node",
         target: "node20.19",
