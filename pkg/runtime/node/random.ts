@@ -34,5 +34,9 @@ export const systemRandom: Random = {
       if (word < fair) return word % boundExclusive;
     }
   },
-  bytes: (count: number): Uint8Array => new Uint8Array(randomBytes(count)),
+  bytes(count: number): Uint8Array {
+    if (count > pool.byteLength / 8) return new Uint8Array(randomBytes(count));
+    const words = Uint32Array.from({ length: Math.ceil(count / 4) }, nextWord);
+    return new Uint8Array(words.buffer.slice(0, count));
+  },
 };

@@ -237,7 +237,9 @@ export class LeaderTransaction {
     this.#deps.localWriter.calls
       .call("localStatement", [request])
       .then(running.resolve, running.reject);
-    return running.promise;
+    return running.promise.finally(() => {
+      this.#running = undefined;
+    });
   }
 
   /** @returns the transcript, if the leader's writer does not have the transaction */
