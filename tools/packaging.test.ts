@@ -56,6 +56,19 @@ it.each([
   },
 );
 
+it("packs a manifest without `prepare`, and then restores it, also after an interruption", async () => {
+  const text = readFileSync(path.join(ROOT, "package.json"), "utf8");
+  const read = () => readFileSync(path.join(folder, "package.json"), "utf8");
+  const { removePrepareScript, restoreManifest } = await tool("packed-manifest");
+  write({ "package.json": text, "dist/built": "" });
+  removePrepareScript(folder);
+  removePrepareScript(folder);
+  const { prepare: _, ...scripts } = manifest.scripts;
+  expect(JSON.parse(read())).toEqual({ ...manifest, scripts });
+  restoreManifest(folder);
+  expect(read()).toBe(text);
+});
+
 describe("dependencies", () => {
   it.each(["better-sqlite3", "env-var", "pg-protocol", "ws", "yaml"])(
     "%s is installed, not bundled",

@@ -16,6 +16,7 @@ import { check } from "./check.mjs";
 import { CHECK_STEPS, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
 import { copiedTypesWithNotice } from "./licenses.mjs";
+import { removePrepareScript, restoreManifest } from "./packed-manifest.mjs";
 import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
@@ -152,7 +153,11 @@ const namesFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 /** Tools that use the launcher are imported on demand, because it exists only after the build. */
 const COMMANDS = {
   build: async () => {},
-  pack: async () => buildTypes(),
+  pack: async () => {
+    buildTypes();
+    removePrepareScript(root);
+  },
+  packed: async () => restoreManifest(root),
   prepare: async () => {
     if (isGitInstall) buildTypes();
   },
@@ -262,8 +267,8 @@ if (name === "prepare") {
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
   await build();
-} else if (name !== "release-check" && name !== "times") {
-  // The release check installs and builds a copy instead, and `times` needs no build.
+} else if (!["release-check", "times", "packed"].includes(name)) {
+  // The release check installs and builds a copy instead, and the others need no build.
   install();
   installSqlite();
   await build();
