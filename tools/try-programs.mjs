@@ -38,9 +38,9 @@ console.log(JSON.stringify(await db.query("SELECT name FROM people")));
 await db.close();
 `;
 /** An application that knows nothing of this package. Its path holds a guard file if it is replicated. */
-const UNMODIFIED = `const db = new Database("app.db");
+const UNMODIFIED = `const db = new Database("preloaded.db");
 db.exec("CREATE TABLE IF NOT EXISTS people (name UNIQUE); REPLACE INTO people VALUES ('Ada')");
-console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.readFileSync("app.db", "utf8").includes("nornicctl sqlite"));
+console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.readFileSync("preloaded.db", "utf8").includes("nornicctl sqlite"));
 `;
 const PRELOADED = {
   "preloaded.mjs": `import fs from "node:fs";\nimport Database from "better-sqlite3";\n${UNMODIFIED}`,
@@ -156,7 +156,7 @@ export async function tryPrograms(root, inFolder) {
   const env = {
     ...inFolder.env,
     NODE_OPTIONS: "--import nornic-replication/register",
-    NORNICDB_SQLITE_FILE: "app.db",
+    NORNICDB_SQLITE_FILE: "preloaded.db",
     NORNICDB_DATA_DIR: "preloaded",
   };
   for (const [file, text] of Object.entries(PRELOADED))
