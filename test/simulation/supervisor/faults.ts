@@ -69,6 +69,8 @@ export const FAULTS = {
   },
 
   async transfer(world) {
+    // The leader serves before every member has its first configuration, and with it any address.
+    await awaitHealth(world);
     const target = world.random.pick(world.machines.filter((one) => one !== world.leader));
     const { replicator } = target.member;
     if (target.isVoter)
