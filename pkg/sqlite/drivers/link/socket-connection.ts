@@ -25,6 +25,8 @@ export async function connectToNode(
     new Promise((resolve) => pending.set(id, resolve));
   let lastId = HELLO_ID;
   let isWelcome = false;
+  // `socket.closed` is true before the event, and the link would repeat a call here without end.
+  let isClosed = false;
   readFrames<NodeFrame>(socket, (frame) => {
     if (typeof frame === "string") return events.onNotification(frame);
     const [id, response] = frame;
@@ -33,6 +35,7 @@ export async function connectToNode(
     pending.delete(id);
   });
   socket.once("close", () => {
+    isClosed = true;
     if (isWelcome) events.onLost();
     for (const respond of pending.values()) respond(LOST);
   });
@@ -45,7 +48,7 @@ export async function connectToNode(
     ...unwrap<Welcome>(welcome),
     isInProcess: false,
     async call(method, args) {
-      if (socket.closed) return LOST;
+      if (isClosed) return LOST;
       lastId += 1;
       writeFrame(socket, [lastId, method, args]);
       return respondsTo(lastId);
