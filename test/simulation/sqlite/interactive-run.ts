@@ -123,7 +123,9 @@ class Run {
     } else if (fault === "change of leader") await Promise.allSettled([admin.transferLeadership()]);
     else if (fault === "snapshot") {
       // Only the members of its own region know a node.
-      const { replicator, name } = own === leader ? cluster.follower : own;
+      const { replicator, name, writer } = own === leader ? cluster.follower : own;
+      // The primary region serves before the other members have a configuration to find it by.
+      await this.until(() => writer.getWALPosition().index > 0);
       await (replicator as RaftReplicator).reseed(name);
     } else {
       const toGate = (request) => admin.order(COORDINATE_ACTION, { request, timeoutMs: 1_000 });
