@@ -27,6 +27,17 @@ export const RELEASE_NODE = "24";
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
 const MORE_WORKERS = `--maxWorkers=${Math.ceil(1.5 * availableParallelism())}`;
 
+const ONLY_QUICK = "--quick";
+
+/**
+ * `npm test -- FILE` searches all lanes for the file. A check has other steps for the slow ones.
+ * @param {string[]} args - of `npm test` @returns the lane, and the arguments of vitest
+ */
+export function laneOf(args) {
+  const searchesAll = args.some((arg) => !arg.startsWith("-")) && !args.includes(ONLY_QUICK);
+  return [searchesAll ? "all" : "quick", args.filter((arg) => arg !== ONLY_QUICK)];
+}
+
 const slowTests = (name, ...flags) => ({
   name,
   command: "run test:slow",
@@ -52,7 +63,7 @@ const CLIENTS = ["test/chaos/clients.test.ts"];
 /** @type {Step[]} */
 export const CHECK_STEPS = [
   { name: "lint", command: "run lint", isBackground: true, isAlwaysAffected: true },
-  { name: "quick", command: "test", flags: [], isDivisible: true },
+  { name: "quick", command: "test", flags: [ONLY_QUICK], isDivisible: true },
   // This step uses one core, so it runs while the background steps still have work.
   installed("package", "--node 26 --modes raft"),
   serverTests("scenario"),

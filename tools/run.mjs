@@ -13,7 +13,7 @@ import {
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
-import { CHECK_STEPS, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
+import { CHECK_STEPS, laneOf, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
 import { copiedTypesWithNotice } from "./licenses.mjs";
 import { removePrepareScript, restoreManifest } from "./packed-manifest.mjs";
@@ -147,8 +147,6 @@ const analyze = (name, args) =>
   run(process.execPath, [...LARGE_HEAP, toolScript(root, name), ...args]);
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
-/** `npm test -- FILE` searches all lanes for the file. */
-const namesFiles = (args) => args.some((arg) => !arg.startsWith("-"));
 
 /** Tools that use the launcher are imported on demand, because it exists only after the build. */
 const COMMANDS = {
@@ -165,7 +163,7 @@ const COMMANDS = {
   cluster: (args) => runBuilt("cmd/testing/main.js", ["cluster", ...args]),
   nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
   "example:world": (args) => runBuilt("examples/world/main.js", args),
-  test: async (args) => testLane(namesFiles(args) ? "all" : "quick", args),
+  test: async (args) => testLane(...laneOf(args)),
   slow: async (args) => testLane("slow", args),
   check: (args) => runSteps(CHECK_STEPS, args, "dist/check"),
   "release-check": (args) => {

@@ -5,7 +5,7 @@ import { testDirectory } from "../test/harness/access.js";
 import { REPETITIONS } from "../test/harness/repetitions.js";
 import { repetitionsAmong } from "../test/harness/skip-repetitions.js";
 import { AREAS, filtersFor, LIBRARY } from "./changed-tests.mjs";
-import { CHECK_STEPS, releaseSteps } from "./check-steps.mjs";
+import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
 import { balancedShards } from "./test-times.mjs";
@@ -118,6 +118,12 @@ describe("a change", () => {
     const steps = affectedBy([file], RELEASE_STEPS, ROOT);
     const undivided = steps.filter((step) => !step.isDivisible && !step.isAlwaysAffected);
     expect(undivided.map(({ name }) => name)).toEqual(names);
+  });
+
+  it("runs no slow test in the quick step, which would repeat the other steps", () => {
+    const steps = affectedBy(["pkg/sqlite/sender.ts"], RELEASE_STEPS, ROOT);
+    const [lane, args] = laneOf(steps.find(({ name }) => name === "quick").flags);
+    expect([lane, laneOf(args)[0]]).toEqual(["quick", "all"]);
   });
 
   it("can select every step of a release", () => {
