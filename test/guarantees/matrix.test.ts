@@ -6,10 +6,12 @@ import { testDirectory } from "../harness/access.js";
 import { GUARANTEES } from "./cases/index.js";
 import { defined } from "./drivers/defined.js";
 import { graph } from "./drivers/graph.js";
+import { hrana } from "./drivers/hrana.js";
 import { DRIVERS } from "./drivers/index.js";
 import { ledger, own } from "./drivers/own.js";
 import { sqlite } from "./drivers/sqlite.js";
-import { CELLS, isSelected, unsupportedMode } from "./harness/matrix.js";
+import { sqliteDrivers } from "./drivers/sqlite-drivers.js";
+import { CELLS, cellsOf, isSelected, unsupportedMode } from "./harness/matrix.js";
 import { TestNode } from "./harness/node.js";
 import { expectRefusal, raftSettings } from "./harness/steps.js";
 
@@ -38,7 +40,10 @@ it("CI runs every guarantee in each of its modes", () => {
 });
 
 it("the variable GUARANTEES, if set, selects a cell", () => {
-  expect(CELLS.some(isSelected)).toBe(true);
+  const ofClients = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
+    all.flatMap((one) => [hrana, sqliteDrivers].flatMap((client) => cellsOf(client, topic, one))),
+  );
+  expect([...CELLS, ...ofClients].some(isSelected)).toBe(true);
 });
 
 for (const driver of DRIVERS) {
