@@ -54,8 +54,6 @@ export function buildCommonJs(dist, root) {
     outExtension: { ".js": ".cjs" },
     bundle: true,
     format: "cjs",
-    minifyWhitespace: true,
-    lineLimit: 200,
     platform: "node",
     target: "node20.19",
     external: ["./node-loader.cjs", "./serve-node.js"],
