@@ -10,6 +10,7 @@ const ROUNDS = Number(process.env.CHAOS_PAUSES ?? 200);
 const LONG_ROUNDS = Number(process.env.CHAOS_LONG_PAUSES ?? Math.ceil(ROUNDS / 40));
 const KEYS = 8;
 const ARRIVAL_MS = 50;
+const POLL = { timeout: 30_000 };
 
 describe("Raft with a paused leader", () => {
   it.each([
@@ -19,6 +20,8 @@ describe("Raft with a paused leader", () => {
     "SIGSTOP at $timings, $rounds rounds of reads queued in its sockets: none returns a stale value (FC-060)",
     async ({ environment, pauseMs, rounds }) => {
       await using cluster = await ChaosCluster.start({ nodes: 3, environment });
+      // A voter that starts late is a learner until the leader has recorded its disk (RA-18).
+      await expect.poll(() => peerRoles(cluster), POLL).toEqual(["follower", "follower"]);
       const clients = new Clients({
         clients: 8,
         seed: 3,
@@ -60,6 +63,11 @@ describe("Raft with a paused leader", () => {
     },
   );
 });
+
+async function peerRoles(cluster: ChaosCluster): Promise<(string | null)[] | undefined> {
+  const health = await (await cluster.leader()).health();
+  return health?.peers.map(({ role }) => role);
+}
 
 const key = (at: number) => `paused-${at}`;
 
