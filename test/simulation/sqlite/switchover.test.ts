@@ -111,3 +111,19 @@ it.each(Array.from({ length: runsOf(24) }, (_, at) => FIRST_SEED + at))(
     oracle.close();
   },
 );
+
+it("RA-61 a switchover that reaches the former leader is sent on to its successor", async () => {
+  const cluster = await start(FIRST_SEED);
+  const { members, world } = cluster;
+  const promote = ({ replicator }: SqliteMember) =>
+    cluster.run((replicator as MultiRegionReplicator).promoteRegion());
+  const former = members[0].replicator.leaderId();
+  const late = members.find((one) => regionOf(one) === "eu" && one.name !== former);
+  const others = members.filter((one) => regionOf(one) === "us");
+  for (const { name } of others)
+    world.network.setLink(name, late.name, { delayMsMin: 400, delayMsMax: 400 });
+  await promote(others[0]);
+  await cluster.time.advance(2 * ONE_WAY_MS);
+  expect(late.replicator.leaderId()).toBe(former);
+  expect(await promote(late)).toMatchObject({ promoted: "eu", was: "us", missing: [] });
+});
