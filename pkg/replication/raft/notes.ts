@@ -20,7 +20,7 @@ export const RAFT_EVENTS: EventTexts<RaftNote> = {
   transfer_failed: recorded(warn("[raft] Leadership transfer failed")),
   snapshot_needed: info("[raft] A follower needs a snapshot"),
   snapshot_ignored: info("[raft] Ignored a stale snapshot"),
-  removed: recorded(warn("[raft] Removed from the cluster; this process may be stopped")),
+  removed: recorded(warn("[raft] This node is not a member of the cluster")),
   log_lost: recorded(
     error(
       "[raft] This node lost entries it had acknowledged and does not vote until it has caught up",
