@@ -69,6 +69,15 @@ it("packs a manifest without `prepare`, and then restores it, also after an inte
   expect(read()).toBe(text);
 });
 
+it.each([
+  ["sqlite", 'openSqlite(":memory:")'],
+  ["testing", "simulate({})"],
+])("an uncaught error of the entry point %s begins with one readable statement", (name, call) => {
+  const program = `require("./dist/lib/${name}.cjs").${call}`;
+  const { stderr } = spawnSync(process.execPath, ["-e", program], { cwd: ROOT, encoding: "utf8" });
+  expect(stderr).toMatch(/dist.lib.*:\d+\r?\n +[^;\n]*throw new \w+Error\([^;\n]*;\r?\n/);
+});
+
 describe("dependencies", () => {
   it.each(["better-sqlite3", "env-var", "pg-protocol", "ws", "yaml"])(
     "%s is installed, not bundled",
