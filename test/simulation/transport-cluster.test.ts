@@ -369,6 +369,26 @@ describe("links", () => {
     expect(sim.dials.length - before).toBe(2);
   });
 
+  it("TR-58 a bulk call does not wait for its backoff once the peer is connected again", async () => {
+    const a = sim.node("a", { limits: { backoffMinMs: 10_000, backoffMaxMs: 10_000 } });
+    let b = sim.node("b");
+    await sim.run(b.listen(echo));
+    const peer = a.connect({ address: "b:7688" });
+    const callBulk = () => peer.call(request(1), { timeoutMs: 1_000, priority: "bulk" });
+    // Jitter decides which connection returns last.
+    for (let restart = 0; restart < 20; restart += 1) {
+      expect(await sim.run(callBulk())).toMatchObject({ payload: 1 });
+      await sim.run(b.close());
+      await sim.time.advance(100);
+      const dials = sim.dials.length;
+      await sim.run(expect(callBulk()).rejects.toMatchObject({ code: "DISCONNECTED" }));
+      expect(sim.dials).toHaveLength(dials);
+      b = sim.node("b");
+      await sim.run(b.listen(echo));
+      await sim.time.runUntil(() => peer.isConnected(), { ticksMax: 10_000 });
+    }
+  });
+
   it("TR-53 marks a call as unsent only if it cannot have arrived", async () => {
     const isUnsent = (call: Promise<unknown>) =>
       sim.run(

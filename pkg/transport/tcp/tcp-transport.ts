@@ -242,7 +242,13 @@ class Peer implements PeerConnection {
   }
 
   call(message: PeerMessage, options: CallOptions): Promise<PeerMessage> {
-    return this.#lanes[options.priority ?? "normal"].call(message, options);
+    const { priority = "normal" } = options;
+    // TR-58: callers know nothing of this lane's state, and take the peer for reachable.
+    const skipsBackoff = priority === "bulk" && this.isConnected();
+    return this.#lanes[priority].call(
+      message,
+      skipsBackoff ? { ...options, skipsBackoff } : options,
+    );
   }
 
   async close(): Promise<void> {
