@@ -7,25 +7,38 @@ import { balancer, WITH_HRANA } from "./cases/balancer.js";
 import { GUARANTEES } from "./cases/index.js";
 import { hrana } from "./drivers/hrana.js";
 import { sqlite } from "./drivers/sqlite.js";
-import { THREADED } from "./harness/guarantee.js";
+import { type Guarantee, type Setup, THREADED } from "./harness/guarantee.js";
 import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.js";
 
 /** These topics concern the handle's options and methods, or tools for a stopped node. */
 const NOT_FOR_CLIENTS = ["options", "lifecycle", "stall", "offline", "redeployment", "secrets"];
 /** Hrana has no terms, signals, timeouts, stacks or bookmarks, and does not order different streams. */
 const NEEDS_HANDLE = /with a term|aborted write|its timeout|the stack|bookmark|one caller/;
+const TESTS_LEVEL = /max_staleness|at the default level/;
 
 const ALL = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
   all.map((one) => ({ topic, one })),
 );
 const atRelease = (cell: Cell): Cell => ({ ...cell, isInCi: false });
 
+/** Cases share a cluster only if their setups are the same object. */
+const setupsWithoutLevel = new Map<Setup, Setup>();
+
+/** A client cannot choose a read level, so its nodes keep the mode's, unless the case tests one. */
+function atLevelOfMode(one: Guarantee): Guarantee {
+  const { NORNICDB_CLUSTER_READ_CONSISTENCY: level, ...settings } = one.setup.settings ?? {};
+  if (level === undefined || TESTS_LEVEL.test(one.title)) return one;
+  const setup = setupsWithoutLevel.get(one.setup) ?? { ...one.setup, settings };
+  setupsWithoutLevel.set(one.setup, setup);
+  return { ...one, setup };
+}
+
 testGuarantees(hrana, [
   ...ALL.flatMap(({ topic, one }) => {
     if (NOT_FOR_CLIENTS.includes(topic) || NEEDS_HANDLE.test(one.title)) return [];
     if (one.setup === THREADED && /request-ids|reads|errors/.test(topic))
       return cellsOf(hrana, topic, { ...one, setup: WITH_HRANA });
-    return cellsOf(hrana, topic, one).map(atRelease);
+    return cellsOf(hrana, topic, atLevelOfMode(one)).map(atRelease);
   }),
   ...balancer.flatMap((one) => cellsOf(hrana, "balancer", one)),
 ]);

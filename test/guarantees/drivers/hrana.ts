@@ -21,12 +21,8 @@ export const hrana: Driver<SqliteDatabase> = {
   ...sqlite,
   name: "hrana",
   duplicateCode: "SQLITE_CONSTRAINT",
-  // A client cannot choose a read level, so its nodes keep the default one, except to test staleness.
-  open(library, { env: given }, options) {
-    const { NORNICDB_CLUSTER_READ_CONSISTENCY: _level, ...rest } = given;
-    const env = given.NORNICDB_CLUSTER_MAX_STALENESS === undefined ? rest : given;
-    return sqlite.open(library, { env: { NORNICDB_HRANA_ADDR: "127.0.0.1:0", ...env } }, options);
-  },
+  open: (library, { env }, options) =>
+    sqlite.open(library, { env: { NORNICDB_HRANA_ADDR: "127.0.0.1:0", ...env } }, options),
   async put(node, key, value, options) {
     const sql = "REPLACE INTO items VALUES (?, ?) RETURNING hex(randomblob(8))";
     const response = await execute(node, sql, [key, value], options?.requestId);
