@@ -185,6 +185,8 @@ it.for([
       "hooks.mjs": `import { readFileSync } from "node:fs";
       export async function load(url, context, next) {
         const loaded = await next(url, context);
+        // On Node.js 24, this package cannot find an addon if a loader supplies its source.
+        if (url.endsWith("/bindings.js")) return loaded;
         return loaded.format === "commonjs" ? { ...loaded, source: readFileSync(new URL(url)) } : loaded;
       }`,
       "loader.mjs": `import { register } from "node:module"; register("./hooks.mjs", import.meta.url);`,
