@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
@@ -20,12 +20,11 @@ it("refuses the argument of a plain driver, and creates nothing", async () => {
   expect(readdirSync(at("."))).toEqual([]);
 });
 
-it("accepts such a name for a directory that holds a node, or that is passed as one", () => {
+it("accepts such a name for a directory that exists, or that is passed as one", () => {
   const at = scratch();
   expect(readArguments({ dataDir: at("new.db") }, {}, {}).dataDir).toBe(at("new.db"));
   for (const dataDir of [at(":memory:"), at("app.db")]) {
     mkdirSync(dataDir);
-    writeFileSync(path.join(dataDir, "LOCK"), "");
     expect(readArguments(dataDir, {}, {}).dataDir).toBe(dataDir);
   }
 });
