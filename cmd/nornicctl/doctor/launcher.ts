@@ -1,7 +1,7 @@
 import { existsSync, readdirSync } from "node:fs";
-import { join } from "node:path";
+import { extname, join } from "node:path";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { FILES, walDirectory } from "../../../pkg/data-dir/layout.js";
+import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import { directoriesOf } from "../settings.js";
 import type { Finding } from "./finding.js";
 
@@ -12,11 +12,15 @@ export function checkLauncher(loaded: LoadedConfig): Finding[] {
   if (loaded.config.mode !== "standalone" || existsSync(walDirectory(directories))) return [];
   const [file] = [dataDir, ...namesIn(dataDir).map((name) => join(dataDir, name))]
     .flatMap((parent) => namesIn(parent).map((name) => join(parent, name)))
-    .filter((one) => one.endsWith(".env") && existsSync(join(one.slice(0, -4), FILES.lock)));
+    .filter((one) => extname(one) === ".env" && hasLog(one.slice(0, -".env".length)));
   if (file === undefined) return [];
   const detail = `${dataDir} holds the nodes of the launcher, and none was examined`;
   const next = `examine each with its settings: env $(cat ${file}) npx nornicctl doctor`;
   return [{ name: "launcher", status: "unknown", detail, next }];
+}
+
+function hasLog(dataDir: string): boolean {
+  return existsSync(walDirectory({ replicationDir: join(dataDir, "replication") }));
 }
 
 function namesIn(directory: string): string[] {

@@ -91,10 +91,6 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   cluster.child.kill("SIGINT");
   expect(await cluster.exited).toBe(0);
   expect(cluster.out()).toContain("all nodes are stopped");
-  expect(await run(["doctor", "--data-dir", folder])).toMatchObject({
-    exit: 2,
-    out: expect.stringContaining(`env $(cat ${folder}/n1.env)`),
-  });
 
   const again = await start(args);
   await until("a node leads", async () => / leader term /.test(again.out()));
@@ -115,6 +111,10 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   expect(second.out()).toContain("a launcher already runs n1");
   again.child.kill("SIGTERM");
   expect(await again.exited).toBe(0);
+  expect(await run(["doctor", "--data-dir", folder])).toMatchObject({
+    exit: 2,
+    out: expect.stringContaining(`env $(cat ${folder}/n1.env)`),
+  });
 });
 
 it("each node of the local cluster serves SQL on its own port", async () => {
