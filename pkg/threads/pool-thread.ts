@@ -134,8 +134,8 @@ export class PoolThread {
     void this.#exited.then(() => deps.onExit(this));
     // Pending calls wait for the exit, because only then is its cause known.
     void Promise.all([closed, this.#exited]).then(() => {
-      const running = Atomics.load(this.#shared.counters, COUNTER.current);
-      if (isOutOfMemory) this.#remove(running)?.reject(outOfMemory());
+      const running = this.#runningAtExit();
+      if (isOutOfMemory && running !== undefined) this.#remove(running)?.reject(outOfMemory());
       this.#fail(workerLost());
     });
   }
@@ -266,6 +266,17 @@ export class PoolThread {
       request.lease.isAbandoned = true;
     }
     request.reject(this.#deps.canceledError());
+  }
+
+  /** No call is current between time slices, so one is then identified only if no other has started. */
+  #runningAtExit(): number | undefined {
+    const { counters, calls } = this.#shared;
+    const current = Atomics.load(counters, COUNTER.current);
+    if (current !== 0) return current;
+    const started = [...this.pending.values()].filter(
+      ({ id }) => Atomics.load(calls, id) !== CALL.queued,
+    );
+    return started.length === 1 ? started[0]?.id : undefined;
   }
 
   #allocateId(): number | undefined {

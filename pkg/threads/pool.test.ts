@@ -36,7 +36,11 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 /** By default no worker is terminated, so that a slow machine cannot change the outcome. */
-function openPool(limits: Partial<PoolLimits> = {}, onWorkerExit?: (slot: number) => void) {
+function openPool(
+  limits: Partial<PoolLimits> = {},
+  onWorkerExit?: (slot: number) => void,
+  heapBytes?: number,
+) {
   const pool = new WorkerPool<TestEngines, null>({
     canceledError: () => new Error("canceled by the pool"),
     program: () => program,
@@ -45,6 +49,7 @@ function openPool(limits: Partial<PoolLimits> = {}, onWorkerExit?: (slot: number
     timers: systemTimers,
     logger: silentLogger,
     onWorkerExit,
+    heapBytes,
     limits: { longCallMs: 100, cancelMs: 50, terminateMs: NEVER_MS, exitMs: NEVER_MS, ...limits },
   });
   onTestFinished(() => pool.close());
@@ -150,6 +155,18 @@ describe("calls", () => {
     expect(other.isLost).toBe(true);
     await expect(other.call("locate")).rejects.toMatchObject({ code: "OVERLOADED" });
     expect(await pool.lease("first").call("append", "a")).toEqual(["a"]);
+  });
+
+  it("blames a heap that runs out between time slices on the only call that has started", async () => {
+    const pool = openPool({ occupiedMs: NEVER_MS }, undefined, 32 * 2 ** 20);
+    const alone = pool.lease("first").call("exhaustHeapLater");
+    await expect(alone).rejects.toMatchObject({ code: "TOO_LARGE" });
+
+    const [first, second] = [await pinned(pool), await pinned(pool)];
+    const bystander = spin(first, "slices");
+    await bystander.progress();
+    await expect(second.call("exhaustHeapLater")).rejects.toMatchObject({ code: "OVERLOADED" });
+    expect(await bystander.outcome).toMatchObject({ code: "OVERLOADED" });
   });
 });
 

@@ -43,6 +43,12 @@ export class TestEngine {
     process.exit(1);
   }
 
+  async exhaustHeapLater(): Promise<never> {
+    await this.later("start");
+    const arrays: number[][] = [];
+    for (;;) arrays.push(new Array(10_000).fill(0));
+  }
+
   /** Ignores the cancel flag. */
   spin(control: Int32Array, hasCheckpoints = true): string {
     this.#depth += 1;
