@@ -71,18 +71,23 @@ it("a handle outlives its leader, and no statement of a lost transaction takes e
 });
 
 it("every level of a lost transaction unwinds, and none of them commits", async () => {
-  const [holder, other] = (await clusterEnvironments("raft")).map(driversOn);
-  const db = new holder.Database(FILE).exec(SCHEMA);
-  // The leader takes the lock from an idle holder.
-  const waiter = new other.Database(FILE, { timeout: 60_000 });
-  db.exec(`BEGIN; ${INCREMENT}; SAVEPOINT a`);
-  waiter.exec("UPDATE t SET n = 10");
-  db.exec("SAVEPOINT b");
-  expect(() => db.exec(INCREMENT)).toThrow("idle for 4 s while another write waited");
-  db.exec("ROLLBACK TO b; RELEASE b; SAVEPOINT c; RELEASE c; ROLLBACK TO a; RELEASE a");
-  for (const sql of ["RELEASE a", INCREMENT, "COMMIT"]) expect(() => db.exec(sql)).toThrow(LOST);
-  expect(counter(db.exec(`ROLLBACK; ${INCREMENT}`))).toBe(11);
+  const envs = await clusterEnvironments("raft", { NORNICDB_CLUSTER_READ_CONSISTENCY: "LEADER" });
+  const nodes = envs.map(driversOn);
+  const waiter = new nodes[2].Database(FILE, { timeout: 60_000 }).exec(SCHEMA);
+  // At least one of these holders is on a follower.
+  for (const { Database } of nodes.slice(0, 2)) {
+    const db = new Database(FILE).exec(`BEGIN; ${INCREMENT}; SAVEPOINT a`);
+    // The leader takes the lock from an idle holder. A follower learns of that from the next write.
+    waiter.exec("UPDATE t SET n = 10");
+    expect(counter(new Database(FILE))).toBe(10);
+    db.exec("SAVEPOINT b");
+    expect(() => db.exec(INCREMENT)).toThrow("idle for 4 s while another write waited");
+    db.exec("ROLLBACK TO b; RELEASE b; SAVEPOINT c; RELEASE c; ROLLBACK TO a; RELEASE a");
+    for (const sql of ["RELEASE a", INCREMENT, "COMMIT"]) expect(() => db.exec(sql)).toThrow(LOST);
+    expect(counter(db.exec(`ROLLBACK; ${INCREMENT}`))).toBe(11);
+  }
 
+  const db = new nodes[0].Database(FILE);
   db.exec("CREATE TABLE d (id INTEGER PRIMARY KEY, p REFERENCES d DEFERRABLE INITIALLY DEFERRED)");
   expect(() => db.exec("SAVEPOINT a; INSERT INTO d VALUES (1, 2); RELEASE a")).toThrow(
     "FOREIGN KEY",
