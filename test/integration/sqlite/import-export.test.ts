@@ -9,7 +9,7 @@ import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { codeBlocks } from "../../harness/runbooks/markdown.js";
 import { installPrograms } from "../../harness/runbooks/runbook.js";
-import { until } from "../../harness/until.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { repetition } from "../../support/lane-sampling.js";
 import { SqliteProcess } from "../../support/sqlite/node-process.js";
 import { project, SHELL, shellOf } from "../../support/sqlite/project.js";
@@ -92,11 +92,9 @@ it(
     await shell.exec("INSERT INTO t VALUES ('later')");
     expect([await shell.evaluate("rows()"), await columns()]).toEqual(["meanwhile,later", "2"]);
 
-    const isBackedUp = () =>
-      sh(`nornicctl restore --position ${Number(mistake) + 1} --sqlite-file after.db`).catch(
-        () => "",
-      );
-    await until("the backup has the write after the import", isBackedUp);
+    await untilSucceeds("the backup has the write after the import", () =>
+      sh(`nornicctl restore --position ${Number(mistake) + 1} --sqlite-file after.db`),
+    );
     expect(contentOf(app.at("after.db")).notes[0]).toEqual([3, "alpha", null]);
     await sh(`mistake=${mistake}\n${restore}`);
     expect([await shell.evaluate("rows()"), await columns()]).toEqual(["meanwhile", "1"]);
