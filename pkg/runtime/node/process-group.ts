@@ -1,7 +1,9 @@
 /** A command and its descendants, in a process group of their own. */
 
 import { type ChildProcess, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
+import type { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const POLL_MS = 25;
@@ -25,15 +27,18 @@ export class ProcessGroup {
   #isInterrupted = false;
   #isGone = false;
 
-  constructor([program = "", ...args]: readonly string[], env: NodeJS.ProcessEnv) {
+  constructor([program = "", ...args]: readonly string[], variables: NodeJS.ProcessEnv) {
+    const mark = randomUUID();
+    const watcher = HAS_GROUPS ? startWatcher(mark) : undefined;
+    const env = { ...variables, NORNIC_PROCESS_GROUP: mark };
     this.exited = new Promise<ProcessExit>((resolve, reject) => {
       this.#child = spawn(program, args, { env, stdio: "inherit", detached: HAS_GROUPS })
         .on("error", reject)
         .on("exit", (code, signal) => resolve(signal === null ? { code: code ?? 1 } : { signal }));
     }).catch((error: NodeJS.ErrnoException) => ({ error }));
     const pid = this.#child?.pid;
-    const release = HAS_GROUPS && pid !== undefined ? killAtExit(pid) : undefined;
-    this.gone = this.exited.then(() => this.#awaitOthers()).then(release);
+    if (pid !== undefined) watcher?.write(`${pid}\n`);
+    this.gone = this.exited.then(() => this.#awaitOthers()).then(() => void watcher?.end("\n"));
   }
 
   /**
@@ -75,18 +80,21 @@ export class ProcessGroup {
 }
 
 /**
- * Kills the group when this process ends, even by SIGKILL: a shell waits for the end of a pipe. An
- * image without a shell has no such protection.
- * @returns a function that ends the shell instead
+ * Starts a shell that kills a group when this process ends, even by SIGKILL. If that happens before
+ * the shell has the group's id, it looks for `mark` in the environments of all processes. An image
+ * without a shell has no such protection.
+ * @returns its input: a line with the id, and then any line to end it without a kill
  */
-function killAtExit(group: number): () => void {
-  const script = `trap '' HUP INT TERM; read -r _ || kill -s KILL -- -${group}`;
+function startWatcher(mark: string): Writable | undefined {
+  const script = `trap '' HUP INT TERM
+    if read -r groups; then [ -z "$groups" ] || read -r _ && exit
+    else groups=$(grep -l ${mark} /proc/[0-9]*/environ | tr -dc '0-9\\n'); fi
+    for group in $groups; do kill -s KILL -- "-$group"; done`;
   const shell = spawn("/bin/sh", ["-c", script], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   }).on("error", () => {});
-  shell.stdin?.on("error", () => {});
-  return () => void shell.stdin?.end("\n");
+  return shell.stdin?.on("error", () => {});
 }
 
 /** False if `/proc` does not list the group. */

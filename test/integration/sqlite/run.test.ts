@@ -117,6 +117,24 @@ it.for(["SIGKILL", "SIGTERM"] as const)("leaves no process after %s", async (sig
   await until("the processes have ended", async () => !pids.some(isRunning));
 });
 
+it("leaves no process if it is killed as its command starts", async () => {
+  const stall = `const processes = require("node:child_process"), { spawn } = processes;
+    processes.spawn = (program, ...rest) => {
+      const child = spawn(program, ...rest);
+      if (program === "sh") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+      return child;
+    };
+    require("node:module").syncBuiltinESMExports();`;
+  const script = `sleep 60 & echo "pid $!"; echo "pid $$"; echo ready; wait`;
+  const machine = new Machine({}, { "stall.cjs": stall });
+  const run = machine.node(["-r", "./stall.cjs", LAUNCHER, "run", "--", "sh", "-c", script]);
+  await run.prints("ready");
+  const pids = run.printed("pid").map(Number);
+  expect(pids.map(isRunning)).toEqual([true, true]);
+  run.child.kill("SIGKILL");
+  await until("the processes have ended", async () => !pids.some(isRunning));
+});
+
 it("works as process 1, which reaps no orphan", requires("namespaces"), async () => {
   const machine = new Machine({}, {}, ["unshare", "--pid", "--mount-proc", "--kill-child"]);
   const run = machine.run(["sh", "-c", "node ledger.cjs; exit $?"], ["--stop-timeout", "1h"]);
