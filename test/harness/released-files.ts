@@ -13,6 +13,7 @@ export const RELEASES = [
   "689cf09",
   "5328f304",
   "2ebc1935",
+  "d287e9c5",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -28,6 +29,7 @@ export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
   "689cf09": 9,
   "5328f304": 10,
   "2ebc1935": 11,
+  d287e9c5: 12,
 };
 
 export const releasesFrom = (first: Release): readonly Release[] =>
