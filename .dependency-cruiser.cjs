@@ -38,6 +38,20 @@ module.exports = {
     ...Object.entries(ALLOWED).map(folderRule),
     { name: "no-cycle", severity: "error", from: {}, to: { circular: true } },
     {
+      name: "top-files-import-no-subfolder",
+      severity: "error",
+      comment: "Every subfolder may import these files.",
+      from: { path: "^(pkg/sqlite|pkg/wiring/sqlite)/[^/]+$", pathNot: tests },
+      to: { path: "^$1/[^/]+/" },
+    },
+    {
+      name: "sqlite-wiring-is-layered",
+      severity: "error",
+      comment: "application/ may import thread/, and both may import node/.",
+      from: { path: "^pkg/wiring/sqlite/(node|thread)/", pathNot: tests },
+      to: { path: "^pkg/wiring/sqlite/(thread|application)/", pathNot: "^pkg/wiring/sqlite/$1/" },
+    },
+    {
       name: "only-api-imports-the-database",
       severity: "error",
       from: { path: "^pkg/(?!api/|database/)", pathNot: tests },
@@ -116,10 +130,10 @@ module.exports = {
       name: "only-storage-opens-sqlite",
       severity: "error",
       comment:
-        "Data goes through storage/sqlite or sqlite/connection; kernel-lock and trim-allocator open no data, and the example is an ordinary application.",
+        "Data goes through storage/sqlite or sqlite/file/connection; kernel-lock and trim-allocator open no data, and the example is an ordinary application.",
       from: {
         pathNot:
-          "^(pkg/storage/sqlite/|pkg/sqlite/(connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|examples/deploy/application/|test/)",
+          "^(pkg/storage/sqlite/|pkg/sqlite/(file/connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|examples/deploy/application/|test/)",
       },
       to: { path: "node_modules/better-sqlite3" },
     },

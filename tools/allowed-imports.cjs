@@ -1,6 +1,19 @@
 /** The interfaces that logs, transports and state machines implement. */
 const PORTS = "replication/{ports,errors,command,command-envelope}";
 
+/** Rows for subfolders that may each import `outside`, the top `files`, and those before it. */
+function layers(folder, outside, files, subfolders) {
+  const name = folder.slice("pkg/".length);
+  return Object.fromEntries(
+    subfolders.map((subfolder, at) => [
+      `${folder}/${subfolder}`,
+      `${outside} ${name}/{${[...files, ...subfolders.slice(0, at)].join(",")}}`,
+    ]),
+  );
+}
+
+const BELOW_SQLITE = "runtime runtime/node replication threads state-machine";
+
 /**
  * What each folder may import, besides its own files and `pkg/base`. Type-only imports, lazy imports
  * and the programs of worker threads all count; tests are exempt.
@@ -24,7 +37,14 @@ module.exports = {
   "pkg/data-dir": "runtime runtime/node replication",
   "pkg/threads": "runtime runtime/node replication",
   "pkg/state-machine": "runtime runtime/node replication threads",
-  "pkg/sqlite": "runtime runtime/node replication threads state-machine",
+  "pkg/sqlite": BELOW_SQLITE,
+  ...layers(
+    "pkg/sqlite",
+    BELOW_SQLITE,
+    ["errors", "limits", "values", "blocking-port", "statement-counter"],
+    `format sql file api writer gate scan session replica adoption node remote listener orm
+      drivers`.split(/\s+/),
+  ),
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
   "pkg/hrana": "runtime replication/{errors,client/member-calls} sqlite admin",

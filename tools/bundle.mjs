@@ -20,7 +20,7 @@ const PUBLISHED = {
   "better-sqlite3": "pkg/api/better-sqlite3.ts",
   sqlite3: "pkg/api/sqlite3.ts",
   register: "pkg/api/register.ts",
-  "driver-substitutes": "pkg/wiring/sqlite/preload/substitutes.ts",
+  "driver-substitutes": "pkg/wiring/sqlite/application/preload/substitutes.ts",
   contract: "test/contract/index.ts",
   testing: "cmd/testing/index.ts",
   "import-in-turn": "pkg/runtime/node/import-in-turn.ts",

@@ -121,7 +121,7 @@ describe("a change", () => {
   });
 
   it("runs no slow test in the quick step, which would repeat the other steps", () => {
-    const steps = affectedBy(["pkg/sqlite/sender.ts"], RELEASE_STEPS, ROOT);
+    const steps = affectedBy(["pkg/sqlite/session/sender.ts"], RELEASE_STEPS, ROOT);
     const [lane, args] = laneOf(steps.find(({ name }) => name === "quick").flags);
     expect([lane, laneOf(args)[0]]).toEqual(["quick", "all"]);
   });

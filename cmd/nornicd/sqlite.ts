@@ -9,8 +9,8 @@ import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
 import { configForKind } from "../../pkg/wiring/kinds/check-kind.js";
 import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
 import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
-import { openInThisThread } from "../../pkg/wiring/sqlite/open-in-this-thread.js";
-import { packConfig } from "../../pkg/wiring/sqlite/thread-messages.js";
+import { openInThisThread } from "../../pkg/wiring/sqlite/node/open-in-this-thread.js";
+import { packConfig } from "../../pkg/wiring/sqlite/thread/thread-messages.js";
 
 /** The port of libSQL's own server. */
 const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };

@@ -4,7 +4,7 @@ import { isListening } from "../../pkg/runtime/node/listening-port.js";
 import type { ProcessGroup } from "../../pkg/runtime/node/process-group.js";
 import type { Exit } from "../../pkg/supervisor/core/state.js";
 import type { Instance } from "../../pkg/supervisor/supervisor.js";
-import type { HostedNode } from "../../pkg/wiring/sqlite/application-node.js";
+import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
 import { describeExit, startCommand } from "./start-command.js";
 
 /** A check costs milliseconds of CPU time, so the interval grows with the age of the instance. */

@@ -5,8 +5,11 @@ import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { awaitFirstStart } from "../../pkg/supervisor/first-start.js";
 import { Supervisor } from "../../pkg/supervisor/supervisor.js";
-import { type HostedNode, hostApplicationNode } from "../../pkg/wiring/sqlite/application-node.js";
 import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import {
+  type HostedNode,
+  hostApplicationNode,
+} from "../../pkg/wiring/sqlite/node/application-node.js";
 import { EXIT } from "../exit-codes.js";
 import type { RunOptions } from "./command-line.js";
 import { CommandInstance } from "./instance.js";

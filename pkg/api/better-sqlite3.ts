@@ -1,7 +1,7 @@
 /** The entry point `nornic-replication/better-sqlite3`. `tools/driver-types.mjs` declares it. */
 
 import { betterSqlite3Module } from "../sqlite/drivers/better-sqlite3/module.js";
-import { nodeOf } from "../wiring/sqlite/process-node.js";
+import { nodeOf } from "../wiring/sqlite/application/process-node.js";
 
 const Database = betterSqlite3Module(nodeOf);
 

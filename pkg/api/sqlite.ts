@@ -1,17 +1,12 @@
 /** The entry point `nornic-replication/sqlite`. */
 
 export { ReplicationError } from "../replication/errors.js";
-export type { StatementResult } from "../sqlite/command.js";
-export { SqliteError } from "../sqlite/errors.js";
-export { drizzleCallbacks, drizzleDatabase } from "../sqlite/orm/drizzle.js";
-export { kyselyDialect } from "../sqlite/orm/kysely.js";
-export type { OrmOptions } from "../sqlite/orm/options.js";
 export type {
   ConnectionOptions,
   ConnectionResult,
   SqlConnection,
-} from "../sqlite/session/types.js";
-export type { Transaction, TransactionFunctions } from "../sqlite/transactions.js";
+} from "../sqlite/api/connection.js";
+export type { Transaction, TransactionFunctions } from "../sqlite/api/transactions.js";
 export type {
   ExecuteOptions,
   ExecuteResult,
@@ -26,6 +21,11 @@ export type {
   SqlStatement,
   TransactionOptions,
   WriteReceipt,
-} from "../sqlite/types.js";
+} from "../sqlite/api/types.js";
+export { SqliteError } from "../sqlite/errors.js";
+export type { StatementResult } from "../sqlite/format/command.js";
+export { drizzleCallbacks, drizzleDatabase } from "../sqlite/orm/drizzle.js";
+export { kyselyDialect } from "../sqlite/orm/kysely.js";
+export type { OrmOptions } from "../sqlite/orm/options.js";
 export type { Row, SqlParam, SqlParams, SqlValue } from "../sqlite/values.js";
 export { openSqlite, type SqliteOptions } from "../wiring/open-sqlite.js";

@@ -3,7 +3,7 @@
 import { createRequire } from "node:module";
 import path from "node:path";
 import { sqlite3Module } from "../sqlite/drivers/sqlite3/module.js";
-import { nodeOf } from "../wiring/sqlite/process-node.js";
+import { nodeOf } from "../wiring/sqlite/application/process-node.js";
 
 /** The package belongs to the application, so it may not be visible from this one. */
 function loadReal(): unknown {

@@ -4,7 +4,7 @@
  */
 
 import { isSafeCount } from "../base/index.js";
-import type { SavedConnection } from "../sqlite/session/types.js";
+import type { SavedConnection } from "../sqlite/api/connection.js";
 import { isFlag } from "../sqlite/sql/fixed-pragmas.js";
 import { streamExpired } from "./responses.js";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { connect } from "../sqlite/connection.js";
+import { connect } from "../sqlite/file/connection.js";
 import { tokenize } from "../sqlite/sql/tokens.js";
 import { findCascade, tableWriteOf } from "./cascades.js";
 

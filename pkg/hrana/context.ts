@@ -3,7 +3,7 @@ import type { ProbedNode } from "../admin/listeners/probes.js";
 import type { BudgetQueue } from "../admin/memory/budget-queue.js";
 import type { MemberCalls } from "../replication/client/member-calls.js";
 import type { Clock, Random, Timers } from "../runtime/index.js";
-import type { ConnectionOptions, ListenerConnection } from "../sqlite/session/types.js";
+import type { ConnectionOptions, ListenerConnection } from "../sqlite/api/connection.js";
 import type { FlagStore } from "./client-flags.js";
 import type { DiscardedPragmas } from "./foreign-keys.js";
 import type { MemoryPool } from "./memory.js";

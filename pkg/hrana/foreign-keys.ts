@@ -5,12 +5,12 @@
 
 import type { Client } from "../admin/listeners/access.js";
 import { ReplicationError } from "../replication/errors.js";
-import { invalid } from "../sqlite/errors.js";
 import type {
   ConnectionResult,
   ListenerConnection,
   SqlConnection,
-} from "../sqlite/session/types.js";
+} from "../sqlite/api/connection.js";
+import { invalid } from "../sqlite/errors.js";
 import { verbOf } from "../sqlite/sql/classify.js";
 import { tableNames } from "../sqlite/sql/table-names.js";
 import { leadingWords, type Token } from "../sqlite/sql/tokens.js";

@@ -3,8 +3,8 @@
 import { PROBLEMS } from "../admin/http/problem.js";
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { Column } from "../sqlite/api/connection.js";
 import { sqliteCodeOf } from "../sqlite/errors.js";
-import type { Column } from "../sqlite/session/types.js";
 import type { SqlValue } from "../sqlite/values.js";
 
 /** The JSON fragments of one statement's result. */

@@ -1,8 +1,8 @@
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
-import type { ConnectionState } from "../sqlite/execution.js";
+import type { ListenerConnection } from "../sqlite/api/connection.js";
+import type { ConnectionState } from "../sqlite/format/execution.js";
 import type { Control } from "../sqlite/session/control.js";
-import type { ListenerConnection } from "../sqlite/session/types.js";
 import type { Token } from "../sqlite/sql/tokens.js";
 import type { HranaNode } from "./context.js";
 import type { Allocation } from "./memory.js";

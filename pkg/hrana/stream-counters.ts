@@ -1,5 +1,5 @@
+import type { ListenerConnection } from "../sqlite/api/connection.js";
 import { invalid } from "../sqlite/errors.js";
-import type { ListenerConnection } from "../sqlite/session/types.js";
 import { verbOf } from "../sqlite/sql/classify.js";
 import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
 import { COUNTERS, type SavedCounters } from "./baton-format.js";

@@ -1,7 +1,7 @@
 import { mayWrite } from "../admin/auth/principal.js";
 import type { Client } from "../admin/listeners/access.js";
+import type { ConnectionResult, ListenerConnection } from "../sqlite/api/connection.js";
 import type { Control } from "../sqlite/session/control.js";
-import type { ConnectionResult, ListenerConnection } from "../sqlite/session/types.js";
 import type { Token } from "../sqlite/sql/tokens.js";
 import type { SavedForeignKeys } from "./baton-format.js";
 import { tableWriteOf } from "./cascades.js";

@@ -1,7 +1,7 @@
 /** Runs the requests that HTTP and WebSocket have in common, and encodes their responses. */
 
 import { messageOf } from "../base/message-of.js";
-import type { ConnectionResult } from "../sqlite/session/types.js";
+import type { ConnectionResult } from "../sqlite/api/connection.js";
 import { statementsOf, verbOf } from "../sqlite/sql/classify.js";
 import { parametersOf } from "../sqlite/sql/parameters.js";
 import { textOf, tokenize } from "../sqlite/sql/tokens.js";

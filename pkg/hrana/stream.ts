@@ -1,14 +1,14 @@
 import { mayWrite } from "../admin/auth/principal.js";
 import type { Client } from "../admin/listeners/access.js";
 import { mayOtherNodeServe, ReplicationError } from "../replication/errors.js";
-import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
-import { parseControl } from "../sqlite/session/control.js";
 import type {
   BatchResult,
   ConnectionResult,
   Description,
   ListenerConnection,
-} from "../sqlite/session/types.js";
+} from "../sqlite/api/connection.js";
+import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
+import { parseControl } from "../sqlite/session/control.js";
 import { classify } from "../sqlite/sql/classify.js";
 import type { Baton, SavedStream } from "./baton-format.js";
 import type { HranaContext } from "./context.js";

@@ -1,7 +1,7 @@
 import { ANY } from "../replication/options/rules.js";
-import { checkDefinition } from "../sqlite/definition.js";
-import type { TransactionFunctions } from "../sqlite/transactions.js";
-import type { SqliteDefinition, SqliteHandle } from "../sqlite/types.js";
+import { checkDefinition } from "../sqlite/api/definition.js";
+import type { TransactionFunctions } from "../sqlite/api/transactions.js";
+import type { SqliteDefinition, SqliteHandle } from "../sqlite/api/types.js";
 import { SQLITE_KIND } from "./kinds/sqlite.js";
 import {
   type NodeSource,
@@ -9,7 +9,7 @@ import {
   readArguments,
   toConfig,
 } from "./settings/config-sources.js";
-import { openInThisThread } from "./sqlite/open-in-this-thread.js";
+import { openInThisThread } from "./sqlite/node/open-in-this-thread.js";
 
 export type SqliteOptions<Functions extends TransactionFunctions = TransactionFunctions> =
   SqliteDefinition<Functions> & OpenOptions;
@@ -50,7 +50,7 @@ export async function openSqlite<Functions extends TransactionFunctions = Record
   const config = toConfig(options, SQLITE_KIND);
   if (config.hrana !== undefined) {
     if (options.network === undefined) {
-      const { openInWorker } = await import("./sqlite/open-in-worker.js");
+      const { openInWorker } = await import("./sqlite/thread/open-in-worker.js");
       return (await openInWorker(config, definition, options)) as SqliteHandle<Functions>;
     }
     const text =

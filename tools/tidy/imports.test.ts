@@ -62,16 +62,22 @@ it("a folder names only the thread programs that it may import", () => {
   expect(uses.filter(([user, program]) => selects(rowOf(user)!.to, program))).toEqual([]);
 });
 
-it("the check finds forbidden imports that are lazy, type-only or in a worker", () => {
+it("the check finds forbidden imports that are lazy, type-only, backwards or in a worker", () => {
   const forbidden = {
     "pkg/wiring/lazy.ts": 'export const load = () => import("../storage/graph.js");',
     "pkg/admin/type-only.ts": 'export type { Graph } from "../storage/graph.js";',
     "pkg/backup/inline-type.ts": 'export type Graph = import("../storage/graph.js").Graph;',
     "pkg/sqlite/some-worker.ts": 'import "../storage/graph.js";',
+    "pkg/sqlite/errors.ts": 'import "./session/sender.js";',
+    "pkg/sqlite/writer/backwards.ts": 'import "../session/sender.js";',
+    "pkg/wiring/sqlite/node/backwards.ts": 'import "../thread/role.js";',
   };
   const allowed = {
     "pkg/api/lazy.ts": forbidden["pkg/wiring/lazy.ts"],
     "pkg/storage/graph.ts": "export class Graph {}",
+    "pkg/sqlite/session/sender.ts": "export {};",
+    "pkg/sqlite/replica/forwards.ts": 'import "../session/sender.js";',
+    "pkg/wiring/sqlite/thread/role.ts": "export {};",
     "tsconfig.json": "{}",
   };
   const cwd = mkdtempSync(path.join(tmpdir(), "nornic-imports-"));

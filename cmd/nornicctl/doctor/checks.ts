@@ -3,7 +3,7 @@ import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { peekIdentity } from "../../../pkg/data-dir/identity.js";
 import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { checkStoppedPath } from "../../../pkg/wiring/sqlite/application-path.js";
+import { checkStoppedPath } from "../../../pkg/wiring/sqlite/node/application-path.js";
 import { withFilesChecked } from "../../check-files.js";
 import type { Client, ClientOptions } from "../client.js";
 import type { Io } from "../io.js";

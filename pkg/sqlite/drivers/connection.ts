@@ -1,12 +1,12 @@
 import { systemClock } from "../../runtime/node/time.js";
-import { type ColumnDefinition, type Statement, withWritableSchema } from "../connection.js";
+import type { ConnectionResult } from "../api/connection.js";
 import { SqliteError } from "../errors.js";
+import { type ColumnDefinition, type Statement, withWritableSchema } from "../file/connection.js";
+import { ownTimeZone } from "../file/time-zone.js";
 import { unwrap } from "../remote/protocol.js";
-import type { ConnectionResult } from "../session/types.js";
 import { bindValues } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { hasWritingCall } from "../sql/writing-call.js";
-import { ownTimeZone } from "../time-zone.js";
 import type { SqlParam } from "../values.js";
 import { vacuumInto } from "./copies.js";
 import { DRIVER_LIMITS } from "./limits.js";

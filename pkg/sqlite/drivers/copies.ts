@@ -1,9 +1,9 @@
 /** Copies of the database as plain SQLite files, without the node's own tables. */
 
 import { statSync } from "node:fs";
-import { type Connection, connect, NativeDatabase, withConnection } from "../connection.js";
 import { notReplicable, SqliteError } from "../errors.js";
-import { dropInternalTables } from "../metadata.js";
+import { type Connection, connect, NativeDatabase, withConnection } from "../file/connection.js";
+import { dropInternalTables } from "../file/metadata.js";
 import type { LocalReader } from "./local-reader.js";
 import type { DriverNode, NodeOf } from "./node.js";
 import type { Steps } from "./protocol.js";

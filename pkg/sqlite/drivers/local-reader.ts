@@ -1,7 +1,7 @@
-import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable } from "../errors.js";
-import { LOCAL_RULES } from "../local-rules.js";
-import { readMetadata } from "../metadata.js";
+import { type Connection, connect, type Statement } from "../file/connection.js";
+import { readMetadata } from "../file/metadata.js";
+import { LOCAL_RULES } from "../format/local-rules.js";
 import type { SessionState } from "./protocol.js";
 import { fileReplaced, type ReplicaFile } from "./replica-file.js";
 

@@ -1,7 +1,7 @@
 import type { NodeClient } from "../remote/node-client.js";
 import { DRIVERS, NO_RESPONSE, type Response } from "../remote/protocol.js";
+import { pipeFiles } from "../writer/pipe/messages.js";
 import { DRIVER_LIMITS } from "./limits.js";
-import { pipeFiles } from "./pipe/messages.js";
 import { PipeClient } from "./pipe/pipe-client.js";
 import { callThrough, tellThrough } from "./pipe/session-pipe.js";
 import type { DriverCall, PipeTarget } from "./protocol.js";

@@ -1,5 +1,5 @@
 import { type Response, unwrap } from "../remote/protocol.js";
-import { closedError } from "../thread.js";
+import { closedError } from "../replica/thread.js";
 import { NodeChannel, type NodeChannelDeps } from "./node-channel.js";
 import type { PipeClient } from "./pipe/pipe-client.js";
 import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.js";

@@ -1,5 +1,5 @@
-import { type Connection, selectAll, selectColumn } from "../connection.js";
 import { notReplicable } from "../errors.js";
+import { type Connection, selectAll, selectColumn } from "../file/connection.js";
 import { type Token, tokenize } from "../sql/tokens.js";
 import type { Plan } from "./plan.js";
 import { isBuiltIn } from "./scratch.js";

@@ -1,3 +1,5 @@
+import { notUtcError, ownTimeZone } from "../file/time-zone.js";
+import { UTC } from "../format/time-zone.js";
 import { parseControl } from "../session/control.js";
 import { readsDataVersion } from "../session/data-version.js";
 import { ConnectionPragmas } from "../session/pragmas.js";
@@ -13,7 +15,6 @@ import { hideInternal } from "../sql/hide-internal.js";
 import { type Parameters, parametersOf } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { leadingWords, textOf, tokenize } from "../sql/tokens.js";
-import { notUtcError, ownTimeZone, UTC } from "../time-zone.js";
 
 /** What the text of a statement says about where it runs. */
 export interface Plan {

@@ -1,16 +1,16 @@
 /** The calls from a driver's handles to the node. */
 
 import type { ReadLevel } from "../../replication/replicator.js";
-import type { Response } from "../remote/protocol.js";
-import type { ReadPass } from "../remote/reader-permit.js";
 import type {
   ConnectionResult,
   DirectAccess,
   DirectProgress,
   SavedConnection,
   SavedTransaction,
-} from "../session/types.js";
-import type { TimeZone } from "../time-zone.js";
+} from "../api/connection.js";
+import type { TimeZone } from "../format/time-zone.js";
+import type { ReadPass } from "../node/reader-permit.js";
+import type { Response } from "../remote/protocol.js";
 import type { SqlParams } from "../values.js";
 
 export interface HandleOptions {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ReaderPermit } from "../remote/reader-permit.js";
+import { ReaderPermit } from "../node/reader-permit.js";
 import { ReplicaFile } from "./replica-file.js";
 
 /** The file of a follower. `read` returns the number of barriers that it needed. */

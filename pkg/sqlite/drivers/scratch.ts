@@ -6,7 +6,7 @@ import {
   NativeDatabase,
   type Statement,
   selectColumn,
-} from "../connection.js";
+} from "../file/connection.js";
 import { replaceParameters } from "../sql/parameters.js";
 import type { SqlParam } from "../values.js";
 import type { Plan } from "./plan.js";

@@ -1,6 +1,6 @@
 /** Converts values between the forms of a connection and of better-sqlite3. */
 
-import type { ConnectionResult } from "../session/types.js";
+import type { ConnectionResult } from "../api/connection.js";
 import type { Parameters } from "../sql/parameters.js";
 import { isPlainObject, type Row, type SqlParam, type SqlValue, wellFormed } from "../values.js";
 

@@ -18,10 +18,11 @@ import type { Evidence } from "../../replication/verification/core/review.js";
 import type { Cancel } from "../../runtime/index.js";
 import { packEntries, unpackEntries } from "../../state-machine/packed-entries.js";
 import { connectCalls, type Remote } from "../../threads/thread-calls.js";
-import { EXECUTE_FIRST_LEVEL } from "../execution.js";
-import type { GateHandlers } from "../handlers.js";
-import { LOCAL_TRANSACTION_LEVEL } from "../local-rules.js";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
+import { type GateRequest, type Grant, notLeading } from "../format/gate-protocol.js";
+import { LOCAL_TRANSACTION_LEVEL } from "../format/local-rules.js";
 import { StatementCounter } from "../statement-counter.js";
+import type { GateHandlers } from "../writer/gate-handlers.js";
 import { GATE_RULES, type GateRules } from "./core/rules.js";
 import { toleratesStall } from "./core/stall.js";
 import {
@@ -34,7 +35,6 @@ import {
   type TimerName,
 } from "./core/state.js";
 import { stepGate } from "./core/step.js";
-import { type GateRequest, type Grant, notLeading } from "./protocol.js";
 
 type EffectOf<Kind> = Extract<GateEffect, { readonly kind: Kind }>;
 

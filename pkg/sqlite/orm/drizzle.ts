@@ -1,6 +1,6 @@
+import type { SqlStatement } from "../api/types.js";
 import { invalid } from "../errors.js";
 import { parseControl } from "../session/control.js";
-import type { SqlStatement } from "../types.js";
 import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.js";
 import { type OrmInstance, type OrmSession, withSession } from "./session.js";
 

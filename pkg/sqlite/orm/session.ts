@@ -1,7 +1,7 @@
-import { type StatementResult, unpackResult } from "../command.js";
+import type { SqlConnection } from "../api/connection.js";
 import { invalid } from "../errors.js";
+import { type StatementResult, unpackResult } from "../format/command.js";
 import { type Control, parseControl } from "../session/control.js";
-import type { SqlConnection } from "../session/types.js";
 import { classify } from "../sql/classify.js";
 import { isOn } from "../sql/fixed-pragmas.js";
 import { narrow, type SqlParams } from "../values.js";

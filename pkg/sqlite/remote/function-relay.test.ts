@@ -1,10 +1,10 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
+import type { Transaction } from "../api/transactions.js";
 import { type BlockingPort, blockingChannel } from "../blocking-port.js";
-import type { FromWriter } from "../messages.js";
-import type { Transaction } from "../transactions.js";
 import { stringify } from "../values.js";
+import type { FromWriter } from "../writer/messages.js";
 import { relayFunctions, serveFunctions } from "./function-relay.js";
 
 const RETURNED = { kind: "return", completion: stringify("done") };

@@ -1,10 +1,10 @@
 /** Transaction functions are closures, so they run in the application's thread wherever the node does. */
 
 import type { Timers } from "../../runtime/index.js";
+import type { TransactionFunctions } from "../api/transactions.js";
 import { type BlockingPort, send } from "../blocking-port.js";
-import { type AwaitProgram, FunctionRunner } from "../function-runner.js";
-import type { FromWriter, ToWriter } from "../messages.js";
-import type { TransactionFunctions } from "../transactions.js";
+import { type AwaitProgram, FunctionRunner } from "../replica/function-runner.js";
+import type { FromWriter, ToWriter } from "../writer/messages.js";
 
 /** The application may be waiting synchronously for a write that is queued behind the call. */
 const START_WAIT_MS = 1_000;

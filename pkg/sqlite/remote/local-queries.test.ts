@@ -5,12 +5,12 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { toLogIndex, toTerm } from "../../base/index.js";
 import { ReadLease, ReadLeaseGrantor } from "../../replication/driver/read-lease.js";
-import { withConnection } from "../connection.js";
-import { Reader } from "../reader.js";
-import type { QueryOptions } from "../types.js";
+import type { QueryOptions } from "../api/types.js";
+import { withConnection } from "../file/connection.js";
+import { Reader } from "../file/reader.js";
+import { ReaderPermit, type ReadPass } from "../node/reader-permit.js";
 import { LocalQueries } from "./local-queries.js";
 import type { NodeClient } from "./node-client.js";
-import { ReaderPermit, type ReadPass } from "./reader-permit.js";
 
 const position = (index: number) => ({ index: toLogIndex(index), term: toTerm(1) });
 

@@ -1,13 +1,13 @@
 import { SharedBarriers } from "../../replication/client/shared-barriers.js";
 import type { ReadLevel, StateReadOptions } from "../../replication/replicator.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import { Reader } from "../reader.js";
-import type { QueryOptions } from "../types.js";
+import type { QueryOptions } from "../api/types.js";
+import { Reader } from "../file/reader.js";
+import type { ReadPass } from "../node/reader-permit.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { LocalReads } from "./local-reads.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE } from "./protocol.js";
-import type { ReadPass } from "./reader-permit.js";
 
 export interface LocalQueriesDeps {
   readonly client: NodeClient;

@@ -1,6 +1,6 @@
 import { type LentGrant, ReadLease } from "../../replication/driver/read-lease.js";
 import type { ReadLevel } from "../../replication/replicator.js";
-import { ReaderPermit, type ReadPass } from "./reader-permit.js";
+import { ReaderPermit, type ReadPass } from "../node/reader-permit.js";
 
 /** What a thread can learn about its node without a message. */
 export interface NodeView {

@@ -5,7 +5,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { silentLogger } from "../../runtime/index.js";
 import { blockingChannel } from "../blocking-port.js";
 import { SqliteError } from "../errors.js";
-import { closedError } from "../thread.js";
+import { closedError } from "../replica/thread.js";
 import { awaitResponse, NodeClient } from "./node-client.js";
 import { NodeServer } from "./node-server.js";
 import { DATABASE, type FromNodeThread, type ToNodeThread, unwrap } from "./protocol.js";

@@ -1,7 +1,7 @@
+import type { Transaction } from "../api/transactions.js";
+import type { SqliteHandle } from "../api/types.js";
 import { type BlockingPort, receive, send } from "../blocking-port.js";
-import { closedError } from "../thread.js";
-import type { Transaction } from "../transactions.js";
-import type { SqliteHandle } from "../types.js";
+import { closedError } from "../replica/thread.js";
 import {
   type Call,
   DATABASE,

@@ -19,12 +19,12 @@ import {
   checkStatements,
   EXECUTE_OPTIONS,
   QUERY_OPTIONS,
-} from "../arguments.js";
-import { fencedWrites, type TransactionBody } from "../database.js";
+} from "../api/arguments.js";
+import type { ConnectionOptions, TransactionConnection } from "../api/connection.js";
+import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../api/types.js";
+import { fencedWrites, type TransactionBody } from "../node/sqlite-node.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import { OuterWrites } from "../session/outer-writes.js";
-import type { ConnectionOptions, TransactionConnection } from "../session/types.js";
-import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../types.js";
 import { checkParams, parse, stringify } from "../values.js";
 import type { LocalQueries } from "./local-queries.js";
 import type { NodeClient } from "./node-client.js";

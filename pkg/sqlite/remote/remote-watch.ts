@@ -1,10 +1,10 @@
 import { onAbort } from "../../base/on-abort.js";
 import type { Cancel } from "../../runtime/index.js";
 import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.js";
+import type { Transaction } from "../api/transactions.js";
+import type { SqliteChange } from "../api/types.js";
 import { type BlockingPort, send } from "../blocking-port.js";
 import { invalid } from "../errors.js";
-import type { Transaction } from "../transactions.js";
-import type { SqliteChange } from "../types.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { awaitResponse, type NodeClient } from "./node-client.js";
 import { DATABASE } from "./protocol.js";

@@ -7,17 +7,17 @@ import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import type { ContentSums } from "../../replication/ports/index.js";
 import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
+import { sqliteCodeOf } from "../errors.js";
 import {
   describeObject,
   moduleOf,
   type SchemaObject,
   schemaObjects,
   storedTables,
-} from "../catalog.js";
-import { type Connection, selectColumn } from "../connection.js";
-import { sqliteCodeOf } from "../errors.js";
+} from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
+import { appliedMigrations, readMetadata } from "../file/metadata.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import { appliedMigrations, readMetadata } from "../metadata.js";
 import { quoteName } from "../sql/tokens.js";
 
 const SHARDS = VERIFY_LIMITS.shards;

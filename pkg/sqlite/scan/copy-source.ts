@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { describeObject, schemaObjects, storedTables } from "../catalog.js";
-import { type Connection, selectColumn, withConnection } from "../connection.js";
 import { invalid } from "../errors.js";
+import { describeObject, schemaObjects, storedTables } from "../file/catalog.js";
+import { type Connection, selectColumn, withConnection } from "../file/connection.js";
 import { findLocalTable } from "../sql/local-state.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import { createClockGuards } from "../writer/clock-guards.js";

@@ -3,12 +3,12 @@
 import * as fs from "node:fs";
 import { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
 import { systemClock } from "../../runtime/node/time.js";
-import { type Connection, withConnection } from "../connection.js";
 import { type Rejection, toRejection } from "../errors.js";
-import { removeDatabase, temporaryFile } from "../files.js";
-import { appliedMigrations, createInternalTables } from "../metadata.js";
+import { type Connection, withConnection } from "../file/connection.js";
+import { removeDatabase, temporaryFile } from "../file/files.js";
+import { appliedMigrations, createInternalTables } from "../file/metadata.js";
+import { probeTimeZone } from "../file/time-zone.js";
 import { migrationChecksum } from "../sql/migration-script.js";
-import { probeTimeZone } from "../time-zone.js";
 import { Executor } from "../writer/executor.js";
 import { migrate } from "../writer/migrate.js";
 import { fileChecksum } from "./copy-source.js";

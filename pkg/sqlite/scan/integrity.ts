@@ -1,8 +1,8 @@
 /** Finds the corruption that checksums of rows miss: in the file's structure, and in derived data. */
 
-import { findCorruption, moduleOf, type SchemaObject, schemaObjects } from "../catalog.js";
-import { type Connection, selectColumn } from "../connection.js";
 import { sqliteCodeOf } from "../errors.js";
+import { findCorruption, moduleOf, type SchemaObject, schemaObjects } from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
 import { quoteName } from "../sql/tokens.js";
 
 /** Other findings, such as a violated constraint, are equal on all replicas. */

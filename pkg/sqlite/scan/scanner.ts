@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Position } from "../../base/index.js";
 import type { ContentSums } from "../../replication/ports/index.js";
-import { type Connection, connect } from "../connection.js";
-import { toStorageError } from "../files.js";
-import { readMetadata } from "../metadata.js";
+import { type Connection, connect } from "../file/connection.js";
+import { toStorageError } from "../file/files.js";
+import { readMetadata } from "../file/metadata.js";
 import { checksums, type Slice } from "./checksums.js";
 import { checkIntegrity } from "./integrity.js";
 

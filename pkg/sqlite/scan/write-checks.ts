@@ -1,8 +1,8 @@
 /** Finds the writes that would behave differently than in the program that created a file. */
 
-import { type ColumnInfo, describeObject, storedTables } from "../catalog.js";
-import { type Connection, selectColumn } from "../connection.js";
 import { sqliteCodeOf, toRejection } from "../errors.js";
+import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
 import { findLocalCall, localCalls, TIME_FUNCTIONS } from "../sql/local-state.js";
 import { closingParenthesis, quoteName, textOf } from "../sql/tokens.js";
 import type { ParsedObject } from "../writer/clock-guards.js";

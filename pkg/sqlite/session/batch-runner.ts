@@ -1,10 +1,10 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import type { Batch } from "../batch.js";
-import type { BatchOutcome, CommandBody, PackedResult } from "../command.js";
 import { fromRejection, invalid, SqliteError, toRejection } from "../errors.js";
-import type { ConnectionState } from "../execution.js";
+import type { Batch } from "../format/batch.js";
+import type { BatchOutcome, CommandBody, PackedResult } from "../format/command.js";
+import type { ConnectionState } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, type StatementInfo } from "../sql/classify.js";
 import { type SqlParams, stringify } from "../values.js";

@@ -2,35 +2,6 @@ import { type Awaitable, isPromiseLike, NO_POSITION } from "../../base/index.js"
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { CommandBody, PackedResult } from "../command.js";
-import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
-import type { ConnectionState } from "../execution.js";
-import { LOCKED, lockWaitMs, lostTransaction } from "../gate/protocol.js";
-import { LOCAL_RULES } from "../local-rules.js";
-import {
-  checkLasting,
-  classify,
-  classifyWrite,
-  countsChanges,
-  type Pragma,
-  type StatementInfo,
-} from "../sql/classify.js";
-import { isFlag, isOn } from "../sql/fixed-pragmas.js";
-import { hideInternal } from "../sql/hide-internal.js";
-import { hasWritingCall } from "../sql/writing-call.js";
-import type { TimeZone } from "../time-zone.js";
-import { checkParams, type SqlParams } from "../values.js";
-import type { Session } from "../writer/executor.js";
-import { type BatchDeps, executeBatch } from "./batch-runner.js";
-import { type Control, parseControl } from "./control.js";
-import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
-import type { ConnectionDeps } from "./deps.js";
-import { LeaderTransaction } from "./leader-transaction.js";
-import { sendLongWrite, whileApplying } from "./long-call.js";
-import { ConnectionPragmas } from "./pragmas.js";
-import { ReadSnapshot } from "./read-snapshot.js";
-import type { BorrowedReader, Readers } from "./readers.js";
-import { columnsOf, toResult } from "./results.js";
 import type {
   BatchResult,
   BatchStatement,
@@ -44,7 +15,36 @@ import type {
   SavedConnection,
   SavedTransaction,
   TransactionMode,
-} from "./types.js";
+} from "../api/connection.js";
+import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
+import type { CommandBody, PackedResult } from "../format/command.js";
+import type { ConnectionState } from "../format/execution.js";
+import { LOCKED, lockWaitMs, lostTransaction } from "../format/gate-protocol.js";
+import { LOCAL_RULES } from "../format/local-rules.js";
+import type { TimeZone } from "../format/time-zone.js";
+import {
+  checkLasting,
+  classify,
+  classifyWrite,
+  countsChanges,
+  type Pragma,
+  type StatementInfo,
+} from "../sql/classify.js";
+import { isFlag, isOn } from "../sql/fixed-pragmas.js";
+import { hideInternal } from "../sql/hide-internal.js";
+import { hasWritingCall } from "../sql/writing-call.js";
+import { checkParams, type SqlParams } from "../values.js";
+import type { Session } from "../writer/executor.js";
+import { type BatchDeps, executeBatch } from "./batch-runner.js";
+import { type Control, parseControl } from "./control.js";
+import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
+import type { ConnectionDeps } from "./deps.js";
+import { LeaderTransaction } from "./leader-transaction.js";
+import { sendLongWrite, whileApplying } from "./long-call.js";
+import { ConnectionPragmas } from "./pragmas.js";
+import { ReadSnapshot } from "./read-snapshot.js";
+import type { BorrowedReader, Readers } from "./readers.js";
+import { columnsOf, toResult } from "./results.js";
 
 interface OpenTransaction {
   readonly mode: SavedTransaction["mode"];

@@ -1,6 +1,6 @@
 import type { CommandFeed } from "../../state-machine/command-feed.js";
 import { decodeEntry } from "../../state-machine/decode-entry.js";
-import { decodeCommand } from "../command.js";
+import { decodeCommand } from "../format/command.js";
 import { classify, pragmaOf, type StatementInfo, statementsOf } from "../sql/classify.js";
 import { withShadows } from "../sql/shadow-tables.js";
 

@@ -2,9 +2,9 @@ import type { AnyReplicator } from "../../replication/client/index.js";
 import type { ApplyOptions, StateReadOptions } from "../../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../../runtime/index.js";
 import type { CommandFeed } from "../../state-machine/command-feed.js";
-import type { Sender } from "../sender.js";
 import type { LocalWriter } from "./local-writer.js";
 import type { Readers } from "./readers.js";
+import type { Sender } from "./sender.js";
 
 /** Calls `read` with readers of a file that is set up and recent enough. */
 export type WithReaders = <T>(

@@ -2,15 +2,19 @@ import { deferred } from "../../base/index.js";
 import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
 import { OptionChecker } from "../../replication/options/checker.js";
 import { oneOf } from "../../replication/options/rules.js";
-import { narrowed, type StatementResult, unpackResult } from "../command.js";
+import type {
+  ConnectionOptions,
+  TransactionConnection,
+  TransactionMode,
+} from "../api/connection.js";
+import type { InteractiveTransaction, TransactionOptions, WriteReceipt } from "../api/types.js";
 import { invalid } from "../errors.js";
+import { narrowed, type StatementResult, unpackResult } from "../format/command.js";
 import { classify } from "../sql/classify.js";
 import { isOn } from "../sql/fixed-pragmas.js";
-import type { InteractiveTransaction, TransactionOptions, WriteReceipt } from "../types.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { parseControl } from "./control.js";
 import type { Enclosing, OuterWrites } from "./outer-writes.js";
-import type { ConnectionOptions, TransactionConnection, TransactionMode } from "./types.js";
 
 type Source = { connect(options: ConnectionOptions): TransactionConnection };
 type Callback<T> = (tx: InteractiveTransaction) => T | PromiseLike<T>;

@@ -4,9 +4,11 @@ import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay } from "../../runtime/index.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { PackedResult } from "../command.js";
+import type { Committed } from "../api/connection.js";
 import { fromRejection, sqliteCodeOf } from "../errors.js";
-import type { ConnectionState } from "../execution.js";
+import { ownTimeZone } from "../file/time-zone.js";
+import type { PackedResult } from "../format/command.js";
+import type { ConnectionState } from "../format/execution.js";
 import {
   type BeginRequest,
   type BeginResponse,
@@ -17,13 +19,12 @@ import {
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
-} from "../gate/protocol.js";
+} from "../format/gate-protocol.js";
+import type { TimeZone } from "../format/time-zone.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
-import { ownTimeZone, type TimeZone } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
 import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
-import type { Committed } from "./types.js";
 
 const LEADER_POLL_MS = 25;
 const RESPONSE_MS = 500;

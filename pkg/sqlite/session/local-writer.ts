@@ -2,9 +2,9 @@ import { deferred, type Position } from "../../base/index.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import type { Remote } from "../../threads/thread-calls.js";
-import type { LocalBegin } from "../gate/protocol.js";
+import type { LocalBegin } from "../format/gate-protocol.js";
+import { LOCAL_RULES } from "../format/local-rules.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { LOCAL_RULES } from "../local-rules.js";
 import type { StatementCounter } from "../statement-counter.js";
 import type { LocalHandlers } from "../writer/local-transactions.js";
 

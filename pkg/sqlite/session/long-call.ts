@@ -3,9 +3,9 @@ import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/driver/large-ent
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { type ErrorDetails, ReplicationError } from "../../replication/errors.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { GateRequest, WriteClaim } from "../gate/protocol.js";
+import type { WriteReceipt } from "../api/types.js";
+import type { GateRequest, WriteClaim } from "../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import type { WriteReceipt } from "../types.js";
 import type { ConnectionDeps } from "./deps.js";
 import { resolveOutcome } from "./resolve-outcome.js";
 

@@ -10,7 +10,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { ApplyOptions } from "../../replication/replicator.js";
 import { delay, type Timers } from "../../runtime/index.js";
 import { invalid } from "../errors.js";
-import { lockedError } from "../gate/protocol.js";
+import { lockedError } from "../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
 
 const POLL_MS = 25;

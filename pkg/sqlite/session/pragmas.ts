@@ -1,4 +1,4 @@
-import { FLAG_DEFAULTS, type Flag } from "../execution.js";
+import { FLAG_DEFAULTS, type Flag } from "../format/execution.js";
 import { type StatementInfo, statementsOf } from "../sql/classify.js";
 import { isConnectionPragma, isFlag, isOn, WRITER_PRAGMAS } from "../sql/fixed-pragmas.js";
 import { withShadows } from "../sql/shadow-tables.js";

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { Position } from "../../base/index.js";
-import type { PackedResult } from "../command.js";
+import type { PackedResult } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import type { StatementInfo } from "../sql/classify.js";
 import { type SqlParams, stringify } from "../values.js";

@@ -1,10 +1,10 @@
-import type { PackedResult } from "../command.js";
-import { type Connection, connect, type Statement } from "../connection.js";
 import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.js";
-import { lostTransaction } from "../gate/protocol.js";
+import { type Connection, connect, type Statement } from "../file/connection.js";
+import { type Metadata, readMetadata } from "../file/metadata.js";
+import { describeStatement, readRows } from "../file/rows.js";
+import type { PackedResult } from "../format/command.js";
+import { lostTransaction } from "../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { type Metadata, readMetadata } from "../metadata.js";
-import { describeStatement, readRows } from "../rows.js";
 import type { StatementInfo } from "../sql/classify.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import type { SqlParams } from "../values.js";

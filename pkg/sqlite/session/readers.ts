@@ -1,8 +1,8 @@
 import type { Awaitable } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import type { PackedResult } from "../command.js";
+import type { Metadata } from "../file/metadata.js";
+import type { PackedResult } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import type { Metadata } from "../metadata.js";
 import type { StatementInfo } from "../sql/classify.js";
 import type { SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";

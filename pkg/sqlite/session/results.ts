@@ -1,5 +1,5 @@
-import type { PackedResult } from "../command.js";
-import type { Column, ConnectionResult } from "./types.js";
+import type { Column, ConnectionResult } from "../api/connection.js";
+import type { PackedResult } from "../format/command.js";
 
 export function toResult(packed: PackedResult): ConnectionResult {
   const [changes, rowid, , rows = []] = packed;

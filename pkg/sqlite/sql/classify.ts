@@ -4,7 +4,7 @@
  */
 
 import { invalid, notReplicable } from "../errors.js";
-import { EXECUTE_FIRST_LEVEL } from "../execution.js";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { wellFormed } from "../values.js";
 import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
 import { ignoredPragma, temporaryPragma } from "./ignored-pragmas.js";

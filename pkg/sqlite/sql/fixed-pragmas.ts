@@ -1,6 +1,6 @@
 /** The pragmas that applications set when they connect, and whose values the node decides. */
 
-import { FLAG_DEFAULTS, type Flag } from "../execution.js";
+import { FLAG_DEFAULTS, type Flag } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 
 /** Hints that change no result. The log, and not `synchronous`, makes a write durable. */

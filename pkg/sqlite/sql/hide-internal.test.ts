@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { createInternalTables } from "../metadata.js";
+import { createInternalTables } from "../file/metadata.js";
 import { classify } from "./classify.js";
 import { hideInternal } from "./hide-internal.js";
 

@@ -4,10 +4,10 @@
  */
 
 import { ReplicationError } from "../../replication/errors.js";
-import { schemaObjects } from "../catalog.js";
-import type { Connection } from "../connection.js";
+import { schemaObjects } from "../file/catalog.js";
+import type { Connection } from "../file/connection.js";
+import { appliedMigrations, type Metadata } from "../file/metadata.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import { appliedMigrations, type Metadata } from "../metadata.js";
 
 /** Rejects a write during an adoption, or discards an adoption that its sender has abandoned. */
 export function checkNoUpload(metadata: Metadata, nowMs: number): void {

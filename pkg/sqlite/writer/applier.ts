@@ -12,26 +12,26 @@ import { malformedCommand, resultUnavailable } from "../../state-machine/check-r
 import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
 import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
-import { CLIENT_FLAGS_LEVEL } from "../client-flags.js";
+import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+import { type Connection, libraryVersion, type Statement } from "../file/connection.js";
+import { isDiskFull } from "../file/files.js";
+import { formatOf, type Metadata, readMetadata } from "../file/metadata.js";
+import { CLIENT_FLAGS_LEVEL } from "../format/client-flags.js";
 import {
   type CommandBody,
   commandChecksum,
   decodeCommand,
   type SqliteCommand,
   senderVersion,
-} from "../command.js";
-import { type Connection, libraryVersion, type Statement } from "../connection.js";
-import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+} from "../format/command.js";
 import {
   DISPLACED,
   DISPLACED_INDEX,
   EXECUTE_FIRST_LEVEL,
   type Execution,
   STALE,
-} from "../execution.js";
-import { isDiskFull } from "../files.js";
+} from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { formatOf, type Metadata, readMetadata } from "../metadata.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";

@@ -1,10 +1,10 @@
 /** Builds the replica that an adoption or an import installs. */
 
 import { appendFileSync } from "node:fs";
-import type { CommandBody } from "../command.js";
-import { type Connection, selectColumn, withConnection } from "../connection.js";
 import { sqliteCodeOf } from "../errors.js";
-import { createInternalTables, type Metadata } from "../metadata.js";
+import { type Connection, selectColumn, withConnection } from "../file/connection.js";
+import { createInternalTables, type Metadata } from "../file/metadata.js";
+import type { CommandBody } from "../format/command.js";
 
 const UPLOADED_CHUNKS = "SELECT bytes FROM _nornic_chunks WHERE number >= 0 ORDER BY number";
 const STAGED_CHUNKS = "SELECT bytes FROM _nornic_chunks WHERE number < 0 ORDER BY number DESC";

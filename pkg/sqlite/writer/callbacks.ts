@@ -1,7 +1,7 @@
 import type { Logger } from "../../runtime/index.js";
+import type { FunctionCall } from "../api/transactions.js";
 import { type BlockingPort, receive, send } from "../blocking-port.js";
-import type { Completion, FromWriter, ToWriter } from "../messages.js";
-import type { FunctionCall } from "../transactions.js";
+import type { Completion, FromWriter, ToWriter } from "./messages.js";
 
 /** The writer's synchronous calls to the application's thread. */
 export interface WriterCallbacks {

@@ -4,9 +4,9 @@
  * Temporary triggers on the few tables with such expressions restore the check.
  */
 
-import { type ColumnInfo, describeObject, type SchemaObject } from "../catalog.js";
-import { type Connection, selectColumn } from "../connection.js";
-import { EXECUTE_FIRST_LEVEL } from "../execution.js";
+import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { TIME_FUNCTIONS } from "../sql/local-state.js";
 import { closingParenthesis, quoteName, type Token, textOf, tokenize } from "../sql/tokens.js";
 

@@ -1,8 +1,10 @@
 import { type Cipher, createCipheriv, createHash } from "node:crypto";
-import { SEED_BYTES } from "../command.js";
-import { type Connection, connect, type Statement } from "../connection.js";
 import { notReplicable, SqliteError } from "../errors.js";
-import { EXECUTE_FIRST_LEVEL } from "../execution.js";
+import { type Connection, connect, type Statement } from "../file/connection.js";
+import { notUtcError, probeTimeZone, TIME_ZONE_LEVEL } from "../file/time-zone.js";
+import { SEED_BYTES } from "../format/command.js";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
+import { type TimeZone, UNKNOWN_ZONE, UTC } from "../format/time-zone.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { needsUpgrade } from "../sql/classify.js";
 import {
@@ -11,14 +13,6 @@ import {
   TIME_FUNCTIONS,
   timeZoneError,
 } from "../sql/local-state.js";
-import {
-  notUtcError,
-  probeTimeZone,
-  TIME_ZONE_LEVEL,
-  type TimeZone,
-  UNKNOWN_ZONE,
-  UTC,
-} from "../time-zone.js";
 import { timeFunction } from "./stored-times.js";
 import { modifiersInUtc } from "./zone-modifiers.js";
 

@@ -1,13 +1,4 @@
 import { ReplicationError } from "../../replication/errors.js";
-import type { PackedResult } from "../command.js";
-import {
-  type Connection,
-  defineRegexp,
-  type Statement,
-  selectAll,
-  selectColumn,
-  withWritableSchema,
-} from "../connection.js";
 import {
   FailedStatement,
   notReplicable,
@@ -17,14 +8,23 @@ import {
   toRejection,
 } from "../errors.js";
 import {
+  type Connection,
+  defineRegexp,
+  type Statement,
+  selectAll,
+  selectColumn,
+  withWritableSchema,
+} from "../file/connection.js";
+import { REGEXP_LEVEL } from "../file/regexp.js";
+import { describeOrigins, describeStatement, readRows } from "../file/rows.js";
+import type { PackedResult } from "../format/command.js";
+import {
   type ConnectionState,
   EXECUTE_FIRST_LEVEL,
   FLAG_DEFAULTS,
   type Flag,
-} from "../execution.js";
+} from "../format/execution.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import { REGEXP_LEVEL } from "../regexp.js";
-import { describeOrigins, describeStatement, readRows } from "../rows.js";
 import { callsChanges, countsChanges, needsUpgrade, type StatementInfo } from "../sql/classify.js";
 import { SCHEMA_EDIT_LEVEL } from "../sql/schema-writes.js";
 import { StatementCache } from "../sql/statement-cache.js";

@@ -3,8 +3,8 @@ import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { selectColumn, withConnection } from "../connection.js";
-import { readMetadata } from "../metadata.js";
+import { selectColumn, withConnection } from "../file/connection.js";
+import { readMetadata } from "../file/metadata.js";
 import { beforeImport } from "./import.js";
 
 function chunksOf(value: string): Buffer[] {

@@ -7,9 +7,9 @@ import { copyFileSync, linkSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ReplicationError } from "../../replication/errors.js";
 import { hasCode } from "../../runtime/node/system-error.js";
-import type { CommandBody } from "../command.js";
-import type { Connection } from "../connection.js";
-import type { Metadata } from "../metadata.js";
+import type { Connection } from "../file/connection.js";
+import type { Metadata } from "../file/metadata.js";
+import type { CommandBody } from "../format/command.js";
 
 export const IMPORT_LEVEL = 12;
 

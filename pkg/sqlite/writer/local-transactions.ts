@@ -6,8 +6,8 @@ import {
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
-} from "../gate/protocol.js";
-import { LOCAL_RULES } from "../local-rules.js";
+} from "../format/gate-protocol.js";
+import { LOCAL_RULES } from "../format/local-rules.js";
 import type { Writer } from "./writer.js";
 
 export type LocalHandlers = ReturnType<typeof localHandlers>;

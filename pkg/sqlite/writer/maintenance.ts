@@ -1,10 +1,10 @@
 /** VACUUM and the statistics of the query planner. */
 
 import { statfsSync } from "node:fs";
-import { describeObject, storedTables } from "../catalog.js";
-import type { CommandBody } from "../command.js";
-import { type Connection, selectColumn } from "../connection.js";
 import { invalid, SqliteError, sqliteCodeOf } from "../errors.js";
+import { describeObject, storedTables } from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
+import type { CommandBody } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify } from "../sql/classify.js";
 import { quoteName } from "../sql/tokens.js";

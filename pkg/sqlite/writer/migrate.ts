@@ -1,7 +1,7 @@
-import { storedTables } from "../catalog.js";
-import { type Connection, selectAll } from "../connection.js";
 import { invalid, SqliteError, sqliteCodeOf } from "../errors.js";
-import { appliedMigrations } from "../metadata.js";
+import { storedTables } from "../file/catalog.js";
+import { type Connection, selectAll } from "../file/connection.js";
+import { appliedMigrations } from "../file/metadata.js";
 import { editedMigration, migrationChecksum, parseMigration } from "../sql/migration-script.js";
 import type { Executor } from "./executor.js";
 

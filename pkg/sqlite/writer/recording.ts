@@ -1,12 +1,19 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
-import type { PackedResult } from "../command.js";
 import { FailedStatement, invalid } from "../errors.js";
-import type { ConnectionState, Counters, Execution, Flag, Step, Transcript } from "../execution.js";
+import type { PackedResult } from "../format/command.js";
+import type {
+  ConnectionState,
+  Counters,
+  Execution,
+  Flag,
+  Step,
+  Transcript,
+} from "../format/execution.js";
+import { type TimeZone, UTC } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
 import { hasWritingCall } from "../sql/writing-call.js";
-import { type TimeZone, UTC } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { Executor } from "./executor.js";
 

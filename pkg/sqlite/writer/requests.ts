@@ -1,8 +1,8 @@
 import type { ErrorCode } from "../../replication/errors.js";
 import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
-import type { Connection, Statement } from "../connection.js";
+import type { Connection, Statement } from "../file/connection.js";
+import type { Metadata } from "../file/metadata.js";
 import { ENTRY_LIMITS } from "../limits.js";
-import type { Metadata } from "../metadata.js";
 
 const { requestsMax, shortResultCharsMax, longResultCharsMax } = ENTRY_LIMITS;
 

@@ -4,8 +4,8 @@
  * that, so such a table has an empty one while VACUUM runs.
  */
 
-import { type ColumnInfo, describeObject, storedTables } from "../catalog.js";
-import { type Connection, selectColumn } from "../connection.js";
+import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.js";
+import { type Connection, selectColumn } from "../file/connection.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { quoteName } from "../sql/tokens.js";
 

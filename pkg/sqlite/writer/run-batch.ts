@@ -1,6 +1,6 @@
-import type { Batch } from "../batch.js";
-import type { BatchOutcome, PackedResult } from "../command.js";
 import { fromRejection, toRejection } from "../errors.js";
+import type { Batch } from "../format/batch.js";
+import type { BatchOutcome, PackedResult } from "../format/command.js";
 import { classify } from "../sql/classify.js";
 import { stringify } from "../values.js";
 import { checkResultSize, type Executor } from "./executor.js";

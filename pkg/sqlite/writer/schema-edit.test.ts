@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
 import { contentOf } from "../../../test/support/sqlite/workload.js";
-import { Reader } from "../reader.js";
+import { Reader } from "../file/reader.js";
 import { checkLasting, classifyWrite } from "../sql/classify.js";
 
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY);

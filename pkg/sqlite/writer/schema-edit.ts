@@ -3,15 +3,15 @@
  * replica, so the result must pass the checks of CREATE and `integrity_check`.
  */
 
-import { type ColumnInfo, describeObject, type SchemaObject } from "../catalog.js";
+import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
+import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.js";
 import {
   type Connection,
   selectAll,
   selectColumn,
   withConnection,
   withWritableSchema,
-} from "../connection.js";
-import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
+} from "../file/connection.js";
 import { classifyWrite, type StatementInfo } from "../sql/classify.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { quoteName, tokenize } from "../sql/tokens.js";

@@ -1,3 +1,4 @@
+import { notReplicable } from "../errors.js";
 import {
   type ColumnInfo,
   describeObject,
@@ -5,9 +6,8 @@ import {
   ROWID_MAX,
   type SchemaObject,
   schemaObjects,
-} from "../catalog.js";
-import type { Connection, Statement } from "../connection.js";
-import { notReplicable } from "../errors.js";
+} from "../file/catalog.js";
+import type { Connection, Statement } from "../file/connection.js";
 import { callsChanges, targetsOf, usesFail } from "../sql/classify.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import { clockChecksOf, type ParsedObject } from "./clock-guards.js";

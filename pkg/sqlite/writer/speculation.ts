@@ -6,7 +6,9 @@ import { ReplicationError } from "../../replication/errors.js";
 import type { Entry } from "../../replication/ports/index.js";
 import type { Clock, Random } from "../../runtime/index.js";
 import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
-import { type Batch, ROLLED_BACK } from "../batch.js";
+import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+import { isDiskFull } from "../file/files.js";
+import { type Batch, ROLLED_BACK } from "../format/batch.js";
 import {
   type CommandBody,
   callerZone,
@@ -16,8 +18,7 @@ import {
   narrowed,
   SEED_BYTES,
   type SqliteCommand,
-} from "../command.js";
-import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
+} from "../format/command.js";
 import {
   type ConnectionState,
   decodeExecution,
@@ -27,8 +28,7 @@ import {
   encodeExecution,
   NOT_EXECUTED,
   withoutEffect,
-} from "../execution.js";
-import { isDiskFull } from "../files.js";
+} from "../format/execution.js";
 import {
   type BeginRequest,
   type BeginResponse,
@@ -36,18 +36,18 @@ import {
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
-} from "../gate/protocol.js";
+} from "../format/gate-protocol.js";
+import { LOCAL_RULES } from "../format/local-rules.js";
+import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { LOCAL_RULES } from "../local-rules.js";
-import type { Completion } from "../messages.js";
 import { classify } from "../sql/classify.js";
-import { type TimeZone, UNKNOWN_ZONE } from "../time-zone.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
 import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
 import { checkResultSize, type Session } from "./executor.js";
 import { isVacuum, tryVacuum } from "./maintenance.js";
+import type { Completion } from "./messages.js";
 import { Recording, replay, transactionTooLarge } from "./recording.js";
 import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.js";
 import { splitTranscript } from "./transcript-parts.js";

@@ -7,14 +7,14 @@
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
 import { toTimestamp } from "../../replication/payload.js";
-import { encodeCommand, HEADER_BYTES } from "../command.js";
-import { type Connection, selectColumn } from "../connection.js";
+import { type Connection, selectColumn } from "../file/connection.js";
+import { encodeCommand, HEADER_BYTES } from "../format/command.js";
 import {
   EXECUTED_COMMAND,
   type Execution,
   encodeExecution,
   type Transcript,
-} from "../execution.js";
+} from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 
 const NEWLINE = 0x0a;

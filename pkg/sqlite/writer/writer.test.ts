@@ -4,7 +4,7 @@ import Libsql from "libsql";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { Reader } from "../reader.js";
+import { Reader } from "../file/reader.js";
 
 const ROWS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000)";
 

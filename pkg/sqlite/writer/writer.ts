@@ -15,16 +15,15 @@ import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
 import { makePrivate } from "../../state-machine/sqlite-file/make-private.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
-import { findCorruption } from "../catalog.js";
-import type { CommandBody } from "../command.js";
+import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
+import { findCorruption } from "../file/catalog.js";
 import {
   type Connection,
   connect,
   libraryVersion,
   selectColumn,
   withConnection,
-} from "../connection.js";
-import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
+} from "../file/connection.js";
 import {
   isFileError,
   recordClose,
@@ -34,9 +33,10 @@ import {
   toNodeFailure,
   toStorageError,
   wasWrittenSinceClose,
-} from "../files.js";
+} from "../file/files.js";
+import { createInternalTables, formatOf, type Metadata, readMetadata } from "../file/metadata.js";
+import type { CommandBody } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { createInternalTables, formatOf, type Metadata, readMetadata } from "../metadata.js";
 import { StatementCounter } from "../statement-counter.js";
 import { Applier } from "./applier.js";
 import { assemble } from "./assemble.js";

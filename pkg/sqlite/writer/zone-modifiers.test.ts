@@ -2,8 +2,9 @@ import Database from "better-sqlite3";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { setCallerZone } from "../command.js";
-import { ownTimeZone, UTC } from "../time-zone.js";
+import { ownTimeZone } from "../file/time-zone.js";
+import { setCallerZone } from "../format/command.js";
+import { UTC } from "../format/time-zone.js";
 
 const TOKYO = "JST-9";
 /** Equal to UTC in winter. */

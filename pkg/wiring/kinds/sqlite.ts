@@ -23,10 +23,10 @@ export const SQLITE_KIND: StateKind = {
   servesHrana: true,
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),
-    load: () => import("../../sqlite/sqlite-command-rules.js"),
+    load: () => import("../../sqlite/replica/sqlite-command-rules.js"),
   },
   async offline() {
-    const { stoppedReplica } = await import("../../sqlite/scan/stopped-replica.js");
+    const { stoppedReplica } = await import("../../sqlite/replica/stopped-replica.js");
     return {
       withState: (node, use) => use({ ...stoppedReplica(sqliteFile(node)), unit: "tables" }),
     };

@@ -9,9 +9,9 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemError } from "../../runtime/node/system-error.js";
 import { threadProgram } from "../../runtime/node/threads.js";
-import { withConnection } from "../../sqlite/connection.js";
-import { SqliteMachine } from "../../sqlite/machine.js";
-import { dropInternalTables } from "../../sqlite/metadata.js";
+import { withConnection } from "../../sqlite/file/connection.js";
+import { dropInternalTables } from "../../sqlite/file/metadata.js";
+import { SqliteMachine } from "../../sqlite/replica/machine.js";
 import type { ApplicationContent } from "./stage-application.js";
 
 type Content = Omit<ApplicationContent, "position">;

@@ -1,14 +1,14 @@
 import type { Config, Environment, LoadedConfig } from "../../config/index.js";
 import type { Logger } from "../../runtime/index.js";
 import { pinoLogger } from "../../runtime/node/logger.js";
-import { type CheckedDefinition, checkDefinition } from "../../sqlite/definition.js";
+import { type CheckedDefinition, checkDefinition } from "../../sqlite/api/definition.js";
 import { invalid } from "../../sqlite/errors.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
 import { loadApplicationSettings } from "../settings/application-settings.js";
 import { toConfig } from "../settings/config-sources.js";
-import { clientVariables } from "./preload/client-variables.js";
-import { fromStartDirectory, START_DIRECTORY } from "./preload/start-directory.js";
+import { clientVariables } from "./client-variables.js";
 import { standardErrorLogger } from "./standard-error-logger.js";
+import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
 
 export interface ApplicationSettings {
   readonly config: Config;

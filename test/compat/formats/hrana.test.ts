@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
 import { decodeBaton, encodeBaton } from "../../../pkg/hrana/baton-format.js";
 import { RequestIds } from "../../../pkg/hrana/request-ids.js";
-import { withConnection } from "../../../pkg/sqlite/connection.js";
-import { readMetadata } from "../../../pkg/sqlite/metadata.js";
+import { withConnection } from "../../../pkg/sqlite/file/connection.js";
+import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
 import { Entries } from "../../contract/entries.js";
 import { command, Replica } from "../../support/sqlite/replica.js";
 import { expectFixture } from "./fixture.js";

@@ -1,7 +1,7 @@
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Scans } from "../../../pkg/sqlite/scan/scans.js";
+import { Scans } from "../../../pkg/sqlite/replica/scans.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { BUILT, open, scratchDirectory } from "../../support/sqlite/cluster.js";
 

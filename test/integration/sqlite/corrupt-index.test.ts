@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
-import { stoppedReplica } from "../../../pkg/sqlite/scan/stopped-replica.js";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
 import { Entries } from "../../contract/entries.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
 import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";

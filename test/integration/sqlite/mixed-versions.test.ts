@@ -3,7 +3,7 @@ import { createClient } from "@libsql/client";
 import { expect, it, onTestFinished } from "vitest";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
-import type { ListenerConnection } from "../../../pkg/sqlite/session/types.js";
+import type { ListenerConnection } from "../../../pkg/sqlite/api/connection.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
 import { importReleased } from "../../harness/released.js";

@@ -9,7 +9,7 @@ import * as kysely from "kysely";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { SqliteDatabase, Transaction } from "../../../pkg/api/sqlite.js";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
-import { SqliteMachine } from "../../../pkg/sqlite/machine.js";
+import { SqliteMachine } from "../../../pkg/sqlite/replica/machine.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
 import { openStateMachine } from "../../harness/library.js";
 import { requires } from "../../harness/prerequisites.js";

@@ -8,7 +8,7 @@ import type { SeededRandom } from "../../../pkg/simulation/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
 import { GATE_RULES, type GateRules } from "../../../pkg/sqlite/gate/core/rules.js";
 import { ExecutionGate } from "../../../pkg/sqlite/gate/execution-gate.js";
-import * as commandRules from "../../../pkg/sqlite/sqlite-command-rules.js";
+import * as commandRules from "../../../pkg/sqlite/replica/sqlite-command-rules.js";
 import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
 import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
 import { contentOf } from "../../support/sqlite/workload.js";

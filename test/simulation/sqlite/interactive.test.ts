@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { LOCAL_RULES } from "../../../pkg/sqlite/local-rules.js";
+import { LOCAL_RULES } from "../../../pkg/sqlite/format/local-rules.js";
 import { repeated, scaled } from "../../support/lane-sampling.js";
 import { CASES, LAYOUTS, runInteractive } from "./interactive-run.js";
 

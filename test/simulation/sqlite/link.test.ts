@@ -3,7 +3,7 @@ import { delay } from "../../../pkg/runtime/index.js";
 import { DriverLink, LOST } from "../../../pkg/sqlite/drivers/link/link.js";
 import { LocalClients } from "../../../pkg/sqlite/drivers/server/clients.js";
 import { unwrap } from "../../../pkg/sqlite/remote/protocol.js";
-import { closedError } from "../../../pkg/sqlite/thread.js";
+import { closedError } from "../../../pkg/sqlite/replica/thread.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
 

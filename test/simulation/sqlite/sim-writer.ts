@@ -8,11 +8,11 @@ import type { Entry, StateMachine } from "../../../pkg/replication/ports/index.j
 import { VERIFY_LIMITS } from "../../../pkg/replication/verification/core/limits.js";
 import { delay, silentLogger } from "../../../pkg/runtime/index.js";
 import type { SimSystem } from "../../../pkg/simulation/sim-machine.js";
-import { ApplyTimer } from "../../../pkg/sqlite/apply-timer.js";
-import { gateHandlers } from "../../../pkg/sqlite/handlers.js";
+import { ApplyTimer } from "../../../pkg/sqlite/replica/apply-timer.js";
 import { ReaderPool } from "../../../pkg/sqlite/session/reader-pool.js";
 import { stringify } from "../../../pkg/sqlite/values.js";
 import { Executor } from "../../../pkg/sqlite/writer/executor.js";
+import { gateHandlers } from "../../../pkg/sqlite/writer/gate-handlers.js";
 import { localHandlers } from "../../../pkg/sqlite/writer/local-transactions.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
 import {

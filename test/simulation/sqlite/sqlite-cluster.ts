@@ -7,13 +7,13 @@ import { SimNetwork, seededRandom, VirtualTime } from "../../../pkg/simulation/i
 import type { SimWorld } from "../../../pkg/simulation/sim-machine.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import { commandHeader, type PackedResult } from "../../../pkg/sqlite/command.js";
-import { libraryVersion } from "../../../pkg/sqlite/connection.js";
-import { Sender } from "../../../pkg/sqlite/sender.js";
+import type { ConnectionOptions } from "../../../pkg/sqlite/api/connection.js";
+import { libraryVersion } from "../../../pkg/sqlite/file/connection.js";
+import { commandHeader, type PackedResult } from "../../../pkg/sqlite/format/command.js";
 import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
 import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.js";
 import { LocalWriter } from "../../../pkg/sqlite/session/local-writer.js";
-import type { ConnectionOptions } from "../../../pkg/sqlite/session/types.js";
+import { Sender } from "../../../pkg/sqlite/session/sender.js";
 import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.js";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
 import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { RaftReplicator } from "../../../pkg/replication/index.js";
-import type { SqlConnection } from "../../../pkg/sqlite/session/types.js";
+import type { SqlConnection } from "../../../pkg/sqlite/api/connection.js";
 import { taking } from "../sqlite/sim-writer.js";
 import { SqliteCluster } from "../sqlite/sqlite-cluster.js";
 

@@ -3,11 +3,11 @@
 import { createRequire } from "node:module";
 import type { Environment } from "../../../pkg/config/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
-import { checkDefinition } from "../../../pkg/sqlite/definition.js";
+import { checkDefinition } from "../../../pkg/sqlite/api/definition.js";
 import { betterSqlite3Module } from "../../../pkg/sqlite/drivers/better-sqlite3/module.js";
 import { sqlite3Module } from "../../../pkg/sqlite/drivers/sqlite3/module.js";
 import { loadSettings } from "../../../pkg/wiring/settings/load-settings.js";
-import { startDriverNode } from "../../../pkg/wiring/sqlite/start-driver-node.js";
+import { startDriverNode } from "../../../pkg/wiring/sqlite/thread/start-driver-node.js";
 
 /** @param realSqlite3 - the directory of that package */
 export function startDrivers(

@@ -4,17 +4,17 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
+import type { SqlStatement } from "../../../pkg/sqlite/api/types.js";
 import {
   type CommandBody,
   commandHeader,
   encodeCommand,
   type PackedResult,
   SQLITE_COMMAND,
-} from "../../../pkg/sqlite/command.js";
+} from "../../../pkg/sqlite/format/command.js";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
 import type { Slice } from "../../../pkg/sqlite/scan/checksums.js";
 import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
-import { stoppedReplica } from "../../../pkg/sqlite/scan/stopped-replica.js";
-import type { SqlStatement } from "../../../pkg/sqlite/types.js";
 import { parse } from "../../../pkg/sqlite/values.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
 import type { PlainCommand } from "../../contract/entries.js";

@@ -4,7 +4,8 @@ import type { WriteResult } from "../../../pkg/replication/driver/tickets.js";
 import type { GatedWrite } from "../../../pkg/replication/driver/write-gate.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { encodeMarker } from "../../../pkg/replication/verification/wire.js";
-import { STALE } from "../../../pkg/sqlite/execution.js";
+import { STALE } from "../../../pkg/sqlite/format/execution.js";
+import type { GateRequest, WriteClaim } from "../../../pkg/sqlite/format/gate-protocol.js";
 import { GATE_RULES } from "../../../pkg/sqlite/gate/core/rules.js";
 import { toleratesStall } from "../../../pkg/sqlite/gate/core/stall.js";
 import {
@@ -19,7 +20,6 @@ import {
   type TimerName,
 } from "../../../pkg/sqlite/gate/core/state.js";
 import { stepGate } from "../../../pkg/sqlite/gate/core/step.js";
-import type { GateRequest, WriteClaim } from "../../../pkg/sqlite/gate/protocol.js";
 
 type Marker = Parameters<typeof encodeMarker>[0];
 type NamedWrite = GatedWrite & { readonly name: string };

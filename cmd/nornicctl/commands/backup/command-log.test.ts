@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { encodeCommand, HEADER_BYTES } from "../../../../pkg/sqlite/command.js";
-import { EXECUTED_COMMAND, encodeExecution } from "../../../../pkg/sqlite/execution.js";
+import { encodeCommand, HEADER_BYTES } from "../../../../pkg/sqlite/format/command.js";
+import { EXECUTED_COMMAND, encodeExecution } from "../../../../pkg/sqlite/format/execution.js";
 import { stringify } from "../../../../pkg/sqlite/values.js";
 import { splitTranscript } from "../../../../pkg/sqlite/writer/transcript-parts.js";
 import { SQLITE_KIND } from "../../../../pkg/wiring/kinds/sqlite.js";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { copyForImport } from "../../../../pkg/wiring/sqlite/plain-files.js";
+import { copyForImport } from "../../../../pkg/wiring/sqlite/node/plain-files.js";
 import { EXIT } from "../../../exit-codes.js";
 import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";

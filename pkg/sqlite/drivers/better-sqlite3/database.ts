@@ -1,5 +1,5 @@
-import type { Connection } from "../../connection.js";
 import { notReplicable } from "../../errors.js";
+import type { Connection } from "../../file/connection.js";
 import { backUp, checkDestination, type Progress, serialize } from "../copies.js";
 import { planOf, splitScript } from "../plan.js";
 import { nativeArguments } from "../values.js";

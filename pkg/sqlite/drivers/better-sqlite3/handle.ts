@@ -1,6 +1,6 @@
 import { ReplicationError } from "../../../replication/errors.js";
-import { NativeDatabase } from "../../connection.js";
 import { SqliteError } from "../../errors.js";
+import { NativeDatabase } from "../../file/connection.js";
 import type { SqlParam } from "../../values.js";
 import type { DriverConnection } from "../connection.js";
 import { failureOf } from "../errors.js";

@@ -1,4 +1,4 @@
-import { IS_OWN, NativeDatabase } from "../../connection.js";
+import { IS_OWN, NativeDatabase } from "../../file/connection.js";
 import { DriverConnection } from "../connection.js";
 import { cannotOpen } from "../errors.js";
 import type { NodeOf } from "../node.js";

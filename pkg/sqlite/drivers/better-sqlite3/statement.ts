@@ -1,6 +1,6 @@
-import type { ColumnDefinition, Statement as NativeStatement } from "../../connection.js";
+import type { ConnectionResult } from "../../api/connection.js";
 import { notReplicable } from "../../errors.js";
-import type { ConnectionResult } from "../../session/types.js";
+import type { ColumnDefinition, Statement as NativeStatement } from "../../file/connection.js";
 import type { Row, SqlParam, SqlValue } from "../../values.js";
 import type { Compiled } from "../connection.js";
 import { firstStatement, type Plan, planOf } from "../plan.js";

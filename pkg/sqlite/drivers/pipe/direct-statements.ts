@@ -1,13 +1,13 @@
-import type { PackedResult } from "../../command.js";
-import { lostResponse, lostTransaction } from "../../gate/protocol.js";
+import type { ConnectionResult, DirectProgress } from "../../api/connection.js";
+import type { PackedResult } from "../../format/command.js";
+import { lostResponse, lostTransaction } from "../../format/gate-protocol.js";
 import { toResult } from "../../session/results.js";
-import type { ConnectionResult, DirectProgress } from "../../session/types.js";
 import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
 import { hasWritingCall } from "../../sql/writing-call.js";
 import { checkParams, parse, type SqlParams, stringify } from "../../values.js";
+import { decodeResponse, encodeRequest } from "../../writer/pipe/messages.js";
 import type { LocalReader } from "../local-reader.js";
 import type { Plan } from "../plan.js";
-import { decodeResponse, encodeRequest } from "./messages.js";
 import type { PipeClient } from "./pipe-client.js";
 
 /** The node checks the size of a longer statement. */

@@ -5,9 +5,9 @@ import { messageOf } from "../../../base/message-of.js";
 import type { Logger, Random } from "../../../runtime/index.js";
 import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
 import type { Remote } from "../../../threads/thread-calls.js";
-import { type PipeFiles, pipeFiles } from "./messages.js";
-import { type OnLine, servePipe } from "./pipe-server.js";
-import type { pipeHandlers } from "./writer-pipes.js";
+import { type PipeFiles, pipeFiles } from "../../writer/pipe/messages.js";
+import { type OnLine, servePipe } from "../../writer/pipe/pipe-server.js";
+import type { pipeHandlers } from "../../writer/pipe/writer-pipes.js";
 
 const MKFIFO_MS_MAX = 2_000;
 

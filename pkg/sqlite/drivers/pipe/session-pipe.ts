@@ -8,10 +8,10 @@ import { type Response, toFailure } from "../../remote/protocol.js";
 import { parseControl } from "../../session/control.js";
 import { classify } from "../../sql/classify.js";
 import { parse, stringify } from "../../values.js";
+import type { OnLine } from "../../writer/pipe/pipe-server.js";
 import { unknownOutcome } from "../errors.js";
 import type { DriverCall } from "../protocol.js";
 import type { PipeClient } from "./pipe-client.js";
-import type { OnLine } from "./pipe-server.js";
 
 type Message = readonly [needsResponse: boolean, ...DriverCall];
 

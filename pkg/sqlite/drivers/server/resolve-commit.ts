@@ -1,6 +1,6 @@
+import type { ConnectionOptions } from "../../api/connection.js";
 import { ReplicatedConnection } from "../../session/connection.js";
 import type { ConnectionDeps } from "../../session/deps.js";
-import type { ConnectionOptions } from "../../session/types.js";
 import { unknownOutcome } from "../errors.js";
 import { acrossOutage } from "./outage.js";
 

@@ -1,7 +1,7 @@
+import type { ConnectionOptions } from "../../api/connection.js";
+import { closedError } from "../../replica/thread.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
-import type { ConnectionOptions } from "../../session/types.js";
-import { closedError } from "../../thread.js";
 import type { Pipes } from "../pipe/pipes.js";
 import type {
   DriverCalls,

@@ -1,6 +1,6 @@
 import { invariant } from "../../../base/index.js";
 import type { Logger } from "../../../runtime/index.js";
-import type { SqliteNode } from "../../database.js";
+import type { SqliteNode } from "../../node/sqlite-node.js";
 import type { ReadStatus } from "../../remote/read-status.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import { DRIVER_LIMITS } from "../limits.js";

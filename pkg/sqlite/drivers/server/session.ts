@@ -1,19 +1,19 @@
 import { isDiskRefusal } from "../../../replication/driver/disk-conditions.js";
-import { fromRejection, sqliteCodeOf } from "../../errors.js";
-import { lostTransaction } from "../../gate/protocol.js";
-import { toFailure } from "../../remote/protocol.js";
-import { ReplicatedConnection } from "../../session/connection.js";
-import { type Control, parseControl } from "../../session/control.js";
-import type { ConnectionDeps } from "../../session/deps.js";
 import type {
   ConnectionOptions,
   ConnectionResult,
   DirectProgress,
   SavedTransaction,
-} from "../../session/types.js";
+} from "../../api/connection.js";
+import { fromRejection, sqliteCodeOf } from "../../errors.js";
+import { lostTransaction } from "../../format/gate-protocol.js";
+import type { TimeZone } from "../../format/time-zone.js";
+import { toFailure } from "../../remote/protocol.js";
+import { ReplicatedConnection } from "../../session/connection.js";
+import { type Control, parseControl } from "../../session/control.js";
+import type { ConnectionDeps } from "../../session/deps.js";
 import { classify } from "../../sql/classify.js";
 import { hasWritingCall } from "../../sql/writing-call.js";
-import type { TimeZone } from "../../time-zone.js";
 import type { SqlParams } from "../../values.js";
 import { unknownOutcome } from "../errors.js";
 import { DRIVER_LIMITS } from "../limits.js";

@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
-import { withConnection } from "../../connection.js";
 import { notReplicable } from "../../errors.js";
+import { withConnection } from "../../file/connection.js";
 import { backUp, checkDestination, restoreRefused } from "../copies.js";
 import type { Steps } from "../protocol.js";
 import { type Callback, fail, misuse, optionalCallback, toDriverError } from "./callbacks.js";

@@ -1,7 +1,7 @@
 import type { EventEmitter } from "node:events";
 import { invariant } from "../../../base/index.js";
 import { systemClock, systemTimers } from "../../../runtime/node/time.js";
-import type { Statement } from "../../connection.js";
+import type { Statement } from "../../file/connection.js";
 import type { Row, SqlParam } from "../../values.js";
 import type { DriverConnection } from "../connection.js";
 import type { Steps } from "../protocol.js";

@@ -6,9 +6,14 @@ import { decodeEnvelope } from "../../../replication/command-envelope.js";
 import type { WriteResult } from "../../../replication/driver/tickets.js";
 import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
-import { NOT_EXECUTED, STALE, withoutEffect } from "../../execution.js";
+import { NOT_EXECUTED, STALE, withoutEffect } from "../../format/execution.js";
+import {
+  lockWaitMs,
+  lostTransaction,
+  notLeading,
+  type WriteClaim,
+} from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { lockWaitMs, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
 import type { ExecutedGroup, Flight, GateStep, Queued, WriterPhase } from "./state.js";
 
 export function toQueued(

@@ -1,7 +1,7 @@
 /** WG-9: a planned change of leader grants no lock, and waits for the transaction that has it. */
 
 import { HANDOVER_WAIT_MS } from "../../../replication/driver/write-gate.js";
-import { notLeading } from "../protocol.js";
+import { notLeading } from "../../format/gate-protocol.js";
 import { refuseWaiter } from "./lock.js";
 import type { GateStep } from "./state.js";
 

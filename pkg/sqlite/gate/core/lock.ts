@@ -2,7 +2,6 @@
 
 import { invariant } from "../../../base/index.js";
 import { decodeMarker, FULL_SUFFIX } from "../../../replication/verification/wire.js";
-import { SQLITE_LIMITS } from "../../limits.js";
 import {
   type BeginRequest,
   type LockStatus,
@@ -10,7 +9,8 @@ import {
   lockWaitMs,
   lostTransaction,
   type StatementRequest,
-} from "../protocol.js";
+} from "../../format/gate-protocol.js";
+import { SQLITE_LIMITS } from "../../limits.js";
 import { isCommand, isLogApplied, refuse } from "./groups.js";
 import type { GateStep, Holder, Queued, Waiter } from "./state.js";
 

@@ -1,8 +1,13 @@
 /** The requests that connections send to the gate beside the log. */
 
 import type { JsonValue } from "../../../base/index.js";
+import {
+  lockedError,
+  lostTransaction,
+  notLeading,
+  type WriteClaim,
+} from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { lockedError, lostTransaction, notLeading, type WriteClaim } from "../protocol.js";
 import { lockStatus, markActive, rollBack, serve } from "./lock.js";
 import { leads } from "./rules.js";
 import type { GateInput, GateStep, Queued, Waiter } from "./state.js";

@@ -12,7 +12,12 @@ import type { JsonValue, NodeId } from "../../../base/index.js";
 import type { CoreView } from "../../../replication/driver/effects.js";
 import type { WriteResult } from "../../../replication/driver/tickets.js";
 import type { GatedWrite } from "../../../replication/driver/write-gate.js";
-import type { BeginRequest, GateRequest, StatementRequest, WriteClaim } from "../protocol.js";
+import type {
+  BeginRequest,
+  GateRequest,
+  StatementRequest,
+  WriteClaim,
+} from "../../format/gate-protocol.js";
 import type { GateRules } from "./rules.js";
 
 export interface Queued extends WriteClaim {

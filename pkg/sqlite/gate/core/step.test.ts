@@ -8,7 +8,7 @@ import {
   SteppedGate,
 } from "../../../../test/support/sqlite/stepped-gate.js";
 import { decodeEnvelope } from "../../../replication/command-envelope.js";
-import { EXECUTED_COMMAND } from "../../execution.js";
+import { EXECUTED_COMMAND } from "../../format/execution.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 
 const { drainLockMs, slowStatementMs } = SQLITE_LIMITS;

@@ -2,8 +2,8 @@ import { invariant } from "../../../base/index.js";
 import { isFenced } from "../../../replication/driver/term-fence.js";
 import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import { notLeading } from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { notLeading } from "../protocol.js";
 import {
   appendUnexecuted,
   execute,

@@ -1,0 +1,164 @@
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "../../../base/message-of.js";
+import { problemIf } from "../../../replication/health/catalogue.js";
+import type { HealthProblem } from "../../../replication/health/problem.js";
+import type { Logger } from "../../../runtime/index.js";
+import {
+  guardDeleted,
+  guardIsForeign,
+  guardReplaced,
+  notAdopted,
+  trialDiffers,
+} from "./defects.js";
+import {
+  examinePath,
+  type Guard,
+  type PathContent,
+  placeGuard,
+  removeKeptJournals,
+} from "./guard-file.js";
+
+/** 0.7.0 would take a guard file for a corrupt database. */
+export const GUARD_LEVEL = 12;
+
+/** Beside a file that 0.7.0 has adopted. Its users were also told to create it, to keep the cluster's data. */
+export const markerOf = (file: string): string => `${file}.adopted`;
+
+export interface PathGuardDeps {
+  readonly file: string;
+  readonly dataDir: string;
+  /** The launcher leaves the application's file as it is. */
+  readonly isTrial: boolean;
+  readonly logger: Logger;
+  level(): number;
+  hasTables(): boolean;
+}
+
+/** Keeps a guard file at the application's path, and notices when anything else is there. */
+export class PathGuard {
+  /** The id of the database. */
+  history: string | undefined;
+  readonly #deps: PathGuardDeps;
+  /** The path has held a guard file since the node started. */
+  #wasGuarded = false;
+  /** The stamp of a file at the path that has no data which the database lacks. */
+  #accepted: string | undefined;
+  /** Why the guard file could not be written. */
+  #failure: string | undefined;
+
+  constructor(deps: PathGuardDeps) {
+    this.#deps = deps;
+  }
+
+  get wasGuarded(): boolean {
+    return this.#wasGuarded;
+  }
+
+  get mayGuard(): boolean {
+    return !this.#deps.isTrial && this.#deps.level() >= GUARD_LEVEL;
+  }
+
+  /** No log entry can change what belongs at the path. */
+  get isSettled(): boolean {
+    return this.#wasGuarded || this.#failure !== undefined;
+  }
+
+  accept(stamp: string): void {
+    this.#accepted = stamp;
+  }
+
+  /** GF-2: why no handle may open. */
+  defectOf(found: PathContent): string | undefined {
+    const { file, dataDir, isTrial, hasTables } = this.#deps;
+    if (found.kind === "nothing") return this.#wasGuarded ? guardDeleted(file) : undefined;
+    if (found.kind === "guard")
+      return this.#isForeign(found.guard) ? guardIsForeign(file, found.guard, dataDir) : undefined;
+    if (found.stamp === this.#accepted) return undefined;
+    if (!this.#wasGuarded && !hasTables()) return notAdopted(file);
+    return isTrial ? trialDiffers(file) : guardReplaced(file);
+  }
+
+  problems(): readonly HealthProblem[] {
+    const { file } = this.#deps;
+    const unguarded = this.#failure && `${file} cannot become a guard file (${this.#failure})`;
+    try {
+      return [
+        ...problemIf("sqlite_file_replaced", this.defectOf(examinePath(file))),
+        ...problemIf("sqlite_file_unguarded", unguarded),
+      ];
+    } catch (error) {
+      return problemIf("sqlite_file_unguarded", `${file} cannot be read (${messageOf(error)})`);
+    }
+  }
+
+  /** Brings the path to what the database needs there, unless that could hide a file's data. */
+  update(): void {
+    const { file, hasTables } = this.#deps;
+    const found = examinePath(file);
+    if (this.defectOf(found) !== undefined) return;
+    if (found.kind === "guard") this.#keep(found.guard);
+    else if (!hasTables()) return;
+    else if (this.mayGuard) this.#place({});
+    else createEmptyFile(file);
+  }
+
+  /** A restore or a rejoin can give the same directory another history. */
+  #isForeign({ history, dataDir }: Guard): boolean {
+    if (history === undefined || this.history === undefined || history === this.history)
+      return false;
+    return dataDir !== this.#deps.dataDir || !this.#deps.hasTables();
+  }
+
+  #keep(guard: Guard): void {
+    if (this.#wasGuarded) return;
+    this.#wasGuarded = true;
+    if (!this.mayGuard) return;
+    // Members on one machine may share the path.
+    const isOutdated = guard.history !== this.history || !existsSync(guard.dataDir);
+    if (isOutdated) this.#place(guard);
+    else this.#attempt(() => this.#complete(guard));
+  }
+
+  #place({ original: earlier }: Partial<Guard>): void {
+    const { file, dataDir, logger } = this.#deps;
+    this.#attempt(() => {
+      const guard = placeGuard(file, { history: this.history, dataDir, original: earlier });
+      this.#wasGuarded = true;
+      this.#accepted = undefined;
+      this.#complete(guard);
+      const { original } = guard;
+      const kept = original === earlier ? "" : `, and the original is kept as ${original}`;
+      logger.log("info", "sqlite_file_guarded", `[sqlite] ${file} is now a guard file${kept}`);
+    });
+  }
+
+  #complete(guard: Guard): void {
+    const { file } = this.#deps;
+    removeKeptJournals(file, guard);
+    // With the marker, a later start would accept any file in place of the guard file.
+    if (existsSync(markerOf(file))) rmSync(markerOf(file));
+  }
+
+  #attempt(change: () => void): void {
+    const { file, logger } = this.#deps;
+    try {
+      change();
+      this.#failure = undefined;
+    } catch (error) {
+      const text = `[sqlite] ${file} cannot become a guard file, so a program without the preload would not fail: ${messageOf(error)}`;
+      if (this.#failure === undefined) logger.log("warn", "sqlite_file_unguarded", text);
+      this.#failure = messageOf(error);
+    }
+  }
+}
+
+/** Does what SQLite's open does. Applications take a missing file for a new installation. */
+export function createEmptyFile(file: string): void {
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileSync(file, "", { flag: "wx" });
+  } catch {
+    // The file exists, or its directory is read-only. The node needs neither.
+  }
+}

@@ -1,0 +1,44 @@
+/**
+ * The time zone that SQLite's modifiers 'localtime' and 'utc' use. SQLite itself is asked, because the
+ * C library and JavaScript can disagree, for example in an image without the time zone database.
+ */
+
+import { notReplicable } from "../errors.js";
+import { type TimeZone, UTC } from "../format/time-zone.js";
+import { selectColumn, withConnection } from "./connection.js";
+
+/** The first format level at which a write from a process in UTC can use these modifiers. */
+export const TIME_ZONE_LEVEL = 12;
+
+const FIRST_YEAR = 1970;
+const QUARTER_HOURS_WEST_MAX = 48;
+/** In quarter hours, for each January and July. SQLite maps all other years into this range. */
+const OFFSETS = `WITH RECURSIVE t(at) AS (
+    SELECT '${FIRST_YEAR}-01-15' UNION ALL SELECT date(at, '+6 months') FROM t WHERE at < '2037-07')
+  SELECT (unixepoch(at, 'localtime') - unixepoch(at)) / 900.0 FROM t`;
+
+let cached: { readonly name: string | undefined; readonly zone: TimeZone } | undefined;
+
+/** The zone of this process. An application may assign `process.env.TZ` while it runs. */
+export function ownTimeZone(): TimeZone {
+  const { TZ: name } = process.env;
+  if (cached === undefined || cached.name !== name) cached = { name, zone: probeTimeZone() };
+  return cached.zone;
+}
+
+/** Like `ownTimeZone` without its cache, for a thread whose `process.env` is a copy. */
+export function probeTimeZone(): TimeZone {
+  const offsets = withConnection(":memory:", (one) => selectColumn<number>(one, OFFSETS));
+  if (offsets.every((offset) => offset === 0)) return UTC;
+  const [january = 0, july = 0] = offsets.slice(2 * (2025 - FIRST_YEAR));
+  const code =
+    2 * Math.abs(Math.round(january) + QUARTER_HOURS_WEST_MAX) + Number(january !== july);
+  return 2 + (code % 254);
+}
+
+export function notUtcError(modifier: string): Error {
+  return notReplicable(
+    `the modifier '${modifier}' in a write from a process whose time zone is not UTC`,
+    "start that process with TZ=UTC, or store UTC and convert it when you read",
+  );
+}

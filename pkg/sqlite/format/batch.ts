@@ -1,0 +1,19 @@
+/**
+ * A transaction whose statements are all known at its start travels inside its `commit` command. The
+ * leader runs them, and logs the commit of an interactive transaction, so no format level is needed.
+ * A leader that runs 0.5.0 finds no open transaction, and rejects the command. These are formats.
+ */
+
+import type { SqlParams } from "../values.js";
+import type { ConnectionState } from "./execution.js";
+
+export interface Batch {
+  /** Without savepoints and the pragmas of a connection. */
+  readonly statements: readonly (readonly [sql: string, params: SqlParams])[];
+  readonly state: ConnectionState;
+  /** Of the statements. It detects a request id that is reused for another batch. */
+  readonly checksum: number;
+}
+
+/** Replaces the batch in the logged command if a statement has failed. */
+export const ROLLED_BACK = "rolled back";

@@ -1,0 +1,130 @@
+/** What a node sends to the leader's write gate. Field names are a peer format. */
+
+import type { Position } from "../../base/index.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Rejection } from "../errors.js";
+import type { ConnectionState } from "./execution.js";
+import type { TimeZone } from "./time-zone.js";
+
+export type BeginRequest = {
+  readonly kind: "begin";
+  readonly id: string;
+  readonly state: ConnectionState;
+  /** Of the caller. Absent from 0.7.0 and earlier. */
+  readonly zone?: TimeZone;
+  /** How long to wait for the write lock. */
+  readonly waitMs: number;
+  /** How long each statement may run. */
+  readonly timeoutMs: number;
+  readonly requestId: string | null;
+  /** The caller can run the statements on its own node. From format level 12, the response is a `Grant`. */
+  readonly isLocal?: boolean;
+};
+
+/** The lock, without a transaction on any writer. */
+export type Grant = {
+  /** The last entry of the leader's log, which it has applied. */
+  readonly granted: Pick<Position, keyof Position>;
+  /** The leader's version of SQLite, and its time. */
+  readonly engine: string;
+  readonly wallMs: number;
+  readonly isRemote: boolean;
+};
+
+/** Begins the transaction of a `Grant` on the writer of the caller's node. */
+export type LocalBegin = Pick<BeginRequest, "id" | "state" | "zone"> &
+  Pick<Grant, "granted" | "engine"> & {
+    /** Added to this node's clock, so that `'now'` is the leader's time. */
+    readonly clockOffsetMs: number;
+  };
+
+export type StatementRequest = {
+  /** `control` is a savepoint operation or a flag; see `Recording`. */
+  readonly kind: "statement" | "control" | "describe";
+  readonly id: string;
+  readonly sql: string;
+  /** Encoded `SqlParams`. */
+  readonly params: string;
+  /** A read may stop after this many rows. Releases up to 0.7.0 return all. */
+  readonly rowsMax?: number;
+};
+
+export type GateRequest =
+  | BeginRequest
+  | StatementRequest
+  /** Begins the transaction of a `Grant` on the leader's writer, and gets a `BeginResponse`. */
+  | { readonly kind: "open"; readonly id: string }
+  /** The response is the cause, if the gate has already ended it. `isUnused`: no writer has begun it. */
+  | { readonly kind: "rollback"; readonly id: string; readonly isUnused?: boolean }
+  /** `statements` is the total of a local transaction that has been active since its last keepalive. */
+  | { readonly kind: "keepalive"; readonly id: string; readonly statements?: number }
+  | { readonly kind: "status" };
+
+/** The response to `status`. A leader that runs 0.5.0 responds with a boolean. */
+export type LockStatus = {
+  readonly holder: {
+    readonly id: string;
+    readonly ageMs: number;
+    readonly idleMs: number;
+    readonly statements: number;
+  } | null;
+  readonly waiters: number;
+  readonly queuedWrites: number;
+  /** Since the node started: locks granted, locks taken from idle holders, and failed waits. */
+  readonly grants: number;
+  readonly expirations: number;
+  readonly timeouts: number;
+};
+
+export type BeginResponse = {
+  /** The last command that the transaction sees. */
+  readonly commandIndex: number;
+  /** A write with the request id has been applied. */
+  readonly isDuplicate: boolean;
+};
+
+/** An encoded `PackedResult`, or an error. `hasEnded`: SQLite has rolled the transaction back. */
+export type StatementResponse = string | (Pick<Rejection, keyof Rejection> & { hasEnded: boolean });
+
+/** The claim of a write. */
+export type WriteClaim = {
+  readonly timeoutMs?: number;
+  /** How long to wait while a transaction has the write lock. */
+  readonly waitMs?: number;
+  /** The transaction that this write commits. */
+  readonly transaction?: string;
+  /** The id in the keepalives of a caller that waits without a timeout of its own. */
+  readonly keepalive?: string;
+};
+
+/** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */
+export const LOCKED = "locked";
+
+/** The wait for the lock ends before the call's timeout, so that its outcome is known. */
+export function lockWaitMs(timeoutMs: number): number {
+  return timeoutMs - Math.min(500, timeoutMs / 5);
+}
+
+export function notLeading(): ReplicationError {
+  return new ReplicationError("NO_LEADER", "nothing was written: no leader accepts writes");
+}
+
+export function lockedError(): ReplicationError {
+  return new ReplicationError(
+    "OVERLOADED",
+    "database is locked by another transaction, and nothing was written: retry, or raise the timeout; inside transaction(), write through tx",
+    { verdict: LOCKED, retryAfterMs: 100 },
+  );
+}
+
+/** @param cause - the gate replaces the default if it has ended the transaction itself */
+export function lostTransaction(cause = "the leader changed"): ReplicationError {
+  return new ReplicationError(
+    "CONFLICT",
+    `SQLITE_ABORT_ROLLBACK: the transaction was rolled back (${cause}): run it again`,
+  );
+}
+
+export function lostResponse({ code, message } = lostTransaction()): StatementResponse {
+  return { code, message, hasEnded: false };
+}

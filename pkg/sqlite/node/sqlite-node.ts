@@ -1,0 +1,444 @@
+import { type Deferred, deferred, invariant } from "../../base/index.js";
+import { startCountdown } from "../../replication/client/countdown.js";
+import type { AnyReplicator } from "../../replication/client/index.js";
+import { lacksWrite } from "../../replication/client/pending-writes.js";
+import { reportStateProblems } from "../../replication/client/state-problems.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { problemIf } from "../../replication/health/catalogue.js";
+import type { HealthProblem } from "../../replication/health/problem.js";
+import { READ_OPTIONS, WRITE_OPTIONS } from "../../replication/options/call-options.js";
+import type { ApplyOptions, Health, ReadLevel } from "../../replication/replicator.js";
+import type { Random, RuntimeDeps } from "../../runtime/index.js";
+import { BaseNode, type Fence, type ReadyOptions } from "../../state-machine/node-handle.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import { Watchers } from "../../state-machine/watchers.js";
+import { Importer } from "../adoption/importer.js";
+import {
+  CONNECTION_OPTIONS,
+  checkStatements,
+  EXECUTE_OPTIONS,
+  QUERY_OPTIONS,
+} from "../api/arguments.js";
+import type {
+  ConnectionOptions,
+  ListenerConnection,
+  TransactionConnection,
+} from "../api/connection.js";
+import type { CheckedDefinition } from "../api/definition.js";
+import type {
+  ExecuteOptions,
+  ExecuteResult,
+  InteractiveTransaction,
+  InteractiveWrites,
+  QueryOptions,
+  SqliteHandle,
+  SqlStatement,
+  WriteReceipt,
+} from "../api/types.js";
+import { invalid } from "../errors.js";
+import { libraryVersion } from "../file/connection.js";
+import type { FlagChanges } from "../format/client-flags.js";
+import {
+  type CommandBody,
+  commandHeader,
+  type PackedResult,
+  SEED_BYTES,
+  unpackResult,
+} from "../format/command.js";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import type { SqliteMachine } from "../replica/machine.js";
+import { closedError } from "../replica/thread.js";
+import { ReplicatedConnection } from "../session/connection.js";
+import type { ConnectionDeps, WithReaders } from "../session/deps.js";
+import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
+import { LocalWriter } from "../session/local-writer.js";
+import { OuterWrites } from "../session/outer-writes.js";
+import type { Readers } from "../session/readers.js";
+import { Sender } from "../session/sender.js";
+import { checkLasting, classifyWrite, needsUpgrade } from "../sql/classify.js";
+import { checkParams, type SqlParams } from "../values.js";
+import { changeCodec } from "./changes.js";
+import { ReaderPermit, type ReadPass } from "./reader-permit.js";
+import { Setup } from "./setup.js";
+
+export interface SqliteNodeDeps extends RuntimeDeps {
+  readonly replicator: AnyReplicator;
+  readonly machine: SqliteMachine;
+  readonly definition: CheckedDefinition;
+  readonly readLevel: ReadLevel;
+  readonly hasLagLimit: boolean;
+  readonly commitTimeoutMs: number;
+  readonly random: Random;
+}
+
+export type TransactionBody<T> = string | ((tx: InteractiveTransaction) => T | PromiseLike<T>);
+
+export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHandle {
+  readonly path: string;
+  readonly importer: Importer;
+  readonly #deps: SqliteNodeDeps;
+  readonly #sender: Sender;
+  readonly #setup: Setup;
+  readonly #connectionDeps: ConnectionDeps;
+  readonly #watchers: Watchers;
+  readonly #outerWrites: OuterWrites;
+  readonly #ready = deferred();
+  /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
+  #waiting: Set<() => void> | undefined = new Set();
+  #setupError: Error | undefined;
+  #isServing = true;
+  #permit: ReaderPermit | undefined;
+  /** Defined until the start has ended, which may be after `openSqlite` has returned. */
+  #starting: Promise<void> | undefined;
+
+  constructor(deps: SqliteNodeDeps) {
+    super(deps);
+    const { replicator, machine } = deps;
+    const header = commandHeader(deps.random.bytes(SEED_BYTES), libraryVersion());
+    this.path = machine.file;
+    this.#deps = deps;
+    this.#sender = new Sender(replicator, header);
+    this.#outerWrites = new OuterWrites(deps.timers);
+    this.importer = new Importer({ ...deps, sender: this.#sender });
+    this.#setup = new Setup({ ...deps, sender: this.#sender });
+    this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
+    this.#connectionDeps = {
+      ...deps,
+      sender: this.#sender,
+      feed: machine.feed,
+      localWriter: new LocalWriter({
+        ...deps,
+        calls: machine.writerCalls,
+        statements: machine.statements,
+        position: () => machine.getWALPosition(),
+        isTrusted: () => this.#isServing && machine.defect === undefined,
+      }),
+      applyingMs: () => machine.applyingMs,
+      withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
+      beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),
+    };
+    reportStateProblems(replicator, () => this.#problems());
+    replicator.onEvent((event) => {
+      if (event.kind === "state") this.#isServing = event.state === "ready";
+      this.#publishApplied();
+    });
+  }
+
+  /** Returns early if a replayed function needs the rest of the program; see `AwaitProgram`. */
+  async start(): Promise<void> {
+    const { machine, timers, logger } = this.#deps;
+    const isNeeded = deferred();
+    let initialized: Deferred<void> | undefined = deferred();
+    machine.bind(this.#deps, () => {
+      isNeeded.resolve();
+      return initialized?.promise;
+    });
+    this.#starting = this.#startAndSetUp().finally(() => {
+      this.#starting = undefined;
+    });
+    await Promise.race([this.#starting, isNeeded.promise]).finally(() =>
+      timers.soon(() => {
+        initialized?.resolve();
+        initialized = undefined;
+      }),
+    );
+    this.#ready.promise.catch(({ code, message }: ReplicationError) => {
+      if (code === "CLOSED" || code === "SHUTTING_DOWN") return;
+      this.close().catch(() => {});
+      logger.log("error", "sqlite_setup_failed", `[sqlite] This node stops: ${message}`);
+    });
+  }
+
+  /** Waits for the setup unless there is no leader, because the caller may start the other nodes next. */
+  async #startAndSetUp(): Promise<void> {
+    const prepared = this.replicator.start().then(() => this.#setup.prepare());
+    void this.#runSetup(prepared);
+    await Promise.race([prepared, this.#ready.promise]);
+    const leaderless = deferred();
+    const check = (): void => {
+      if (this.replicator.leaderId() === null || this.#setup.lacksPeers) leaderless.resolve();
+      else cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);
+    };
+    let cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);
+    await Promise.race([this.#ready.promise, leaderless.promise]).finally(() => cancel());
+  }
+
+  get version(): number {
+    return this.#deps.machine.format().version;
+  }
+
+  override async ready(options?: ReadyOptions): Promise<void> {
+    if (options !== undefined) return super.ready(options);
+    // Programs written for 0.4.0 await this before they start the other nodes.
+    await this.#ready.promise;
+    await super.ready({ timeoutMs: SQLITE_LIMITS.openWaitMs }).catch((error: ReplicationError) => {
+      if (error.code !== "NO_LEADER") throw error;
+    });
+  }
+
+  override pendingSetup(): string | undefined {
+    if (this.#setupError !== undefined) throw this.#setupError;
+    return this.#waiting && this.#notReady().message;
+  }
+
+  async query<R>(sql: string, params?: SqlParams, given?: QueryOptions): Promise<R[]> {
+    const { machine, logger } = this.#deps;
+    const { rowMode, ...options } = QUERY_OPTIONS.check(given, logger);
+    const asArrays = rowMode === "array";
+    if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing) {
+      const copied = checkParams(params);
+      return this.#afterBarrier(options, () => machine.reader.query(sql, copied, asArrays) as R[]);
+    }
+    return machine.reader.query(sql, params, asArrays) as R[];
+  }
+
+  /** Lets another thread query the file after `passBarrier`. `onRecall` must tell it to stop. */
+  shareFile(onRecall: () => void): void {
+    const { machine, timers } = this.#deps;
+    const permit = new ReaderPermit();
+    this.#permit = permit;
+    machine.recallReaders.add(() => permit.recall(timers, onRecall));
+    machine.feed.listeners.add(() => this.#publishApplied());
+  }
+
+  passBarrier(options: QueryOptions, needsMemory: boolean): Promise<ReadPass> {
+    const { machine, clock } = this.#deps;
+    return this.#afterBarrier(options, () => {
+      if (machine.feed.isClosed) throw closedError();
+      const permit = this.#permit;
+      const lease = this.replicator.readLease;
+      invariant(permit !== undefined && lease !== undefined, "the file must be shared and open");
+      this.#publishApplied();
+      permit.issue();
+      const memory = needsMemory ? { permit: permit.memory, lease: lease.memory } : undefined;
+      return { memory, lent: lease.lend(clock.monotonicMs()) };
+    });
+  }
+
+  /** See `Adoption.beforeOpen`. Call after the setup. */
+  beforeOpen(mayCreate: boolean): Promise<boolean> {
+    return this.#setup.adoption.beforeOpen(mayCreate);
+  }
+
+  /** Whether a read at the default level needs no barrier now. */
+  get readsLocally(): boolean {
+    return this.#isLocal({});
+  }
+
+  #publishApplied(): void {
+    const { machine, hasLagLimit } = this.#deps;
+    this.#permit?.publishApplied(
+      this.#isServing && !hasLagLimit ? machine.getWALPosition().index : undefined,
+    );
+  }
+
+  async execute<R>(
+    sql: string,
+    params?: SqlParams,
+    options?: ExecuteOptions,
+  ): Promise<ExecuteResult<R>> {
+    return (await this.batch<R>([{ sql, params }], options))[0] as ExecuteResult<R>;
+  }
+
+  async batch<R>(
+    statements: readonly (SqlStatement | string)[],
+    given?: ExecuteOptions,
+  ): Promise<ExecuteResult<R>[]> {
+    const { rowMode, ...options } = EXECUTE_OPTIONS.check(given, this.#deps.logger);
+    const asArrays = rowMode === "array";
+    const checked = checkStatements(statements);
+    if (checked.length === 1) for (const [sql] of checked) checkLasting(classifyWrite(sql));
+    const receipt = await this.#write<PackedResult[]>(["sql", checked], options);
+    const { index, term, durability, replayed } = receipt;
+    return receipt.result.map((packed) => {
+      const { changes, lastInsertRowid, rows } = unpackResult<R>(packed, asArrays);
+      return { changes, lastInsertRowid, rows, index, term, durability, replayed };
+    });
+  }
+
+  connect(given?: ConnectionOptions): TransactionConnection {
+    const { logger } = this.#deps;
+    const { isReadOnly, read, write } = CONNECTION_OPTIONS.check(given, logger);
+    return new ReplicatedConnection(this.#connectionDeps, {
+      isReadOnly,
+      read: READ_OPTIONS.check(read, logger),
+      write: WRITE_OPTIONS.check(write, logger),
+    });
+  }
+
+  /** What the drivers need to open connections of their own. */
+  get connectionDeps(): ConnectionDeps {
+    return this.#connectionDeps;
+  }
+
+  protected writeClientFlags(changes: FlagChanges): Promise<WriteReceipt> {
+    return this.#write(["flags", changes], {});
+  }
+
+  /** Runs queries on `readers` after their barrier. One that a snapshot interrupts runs again. */
+  protected readsOn(readers: Readers): WithReaders {
+    const { machine } = this.#deps;
+    const withReaders: WithReaders = (level, read) =>
+      this.#afterBarrier(level, () => {
+        if (machine.feed.isClosed) throw closedError();
+        return read(readers).catch((error: unknown) => {
+          if (machine.replacing === undefined) throw error;
+          return withReaders(level, read);
+        });
+      });
+    return withReaders;
+  }
+
+  connectOn(readers: Readers, options: ConnectionOptions): ListenerConnection {
+    return this.connectWith(this.readsOn(readers), options);
+  }
+
+  protected connectWith(withReaders: WithReaders, options: ConnectionOptions): ListenerConnection {
+    return new ReplicatedConnection({ ...this.#connectionDeps, withReaders }, options);
+  }
+
+  async transaction<T>(
+    name: TransactionBody<T>,
+    args?: unknown,
+    given?: CommandOptions,
+  ): Promise<WriteReceipt & { readonly result: T }> {
+    if (typeof name === "function")
+      return runTransaction(
+        this,
+        this.#outerWrites,
+        name,
+        TRANSACTION_OPTIONS.check(args ?? given, this.#deps.logger),
+      );
+    const options = WRITE_OPTIONS.check(given, this.#deps.logger);
+    if (typeof name !== "string" || !Object.hasOwn(this.#deps.definition.transactions, name)) {
+      throw invalid(
+        `${String(name)} is not defined: pass a callback, or the name of a function in the option "transactions"`,
+      );
+    }
+    return this.#write(["call", name, args], options);
+  }
+
+  readonly watch: SqliteHandle["watch"] = (options = {}) =>
+    this.#watchers.open(options, changeCodec(this.#deps.machine));
+
+  protected leaderWrites(fence: Fence): InteractiveWrites {
+    return fencedWrites(this, fence);
+  }
+
+  override async health(): Promise<Health> {
+    await this.#starting;
+    return this.replicator.health();
+  }
+
+  #problems(): readonly HealthProblem[] {
+    const pending = this.#waiting && (this.#setupError ?? this.#notReady()).message;
+    return [
+      ...problemIf("setup_pending", pending),
+      ...problemIf("sqlite_file_modified", this.#deps.machine.defect),
+      ...this.#setup.adoption.problems(),
+    ];
+  }
+
+  override close(): Promise<void> {
+    // A replicator whose start has failed leaves the state machine open.
+    return super.close().finally(() => this.#setupError && this.#deps.machine.close());
+  }
+
+  async #afterBarrier<T>(options: QueryOptions, read: () => T | Promise<T>): Promise<T> {
+    const { machine } = this.#deps;
+    if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing)
+      await this.#afterSetup(options, (left) => this.replicator.read(left));
+    while (machine.replacing !== undefined) await machine.replacing;
+    return read();
+  }
+
+  async #checkLevel({ timeoutMs, signal }: ApplyOptions): Promise<void> {
+    const isRaised = (): boolean => this.#deps.machine.format().level >= EXECUTE_FIRST_LEVEL;
+    // This node may not have applied the upgrade yet.
+    if (!isRaised()) await this.replicator.read("LEADER", { timeoutMs, signal });
+    if (!isRaised())
+      throw needsUpgrade("a write through a connection or an interactive transaction");
+  }
+
+  /** True if the read needs no round trip to the replication thread. */
+  #isLocal({ level, after, maxLagEntries }: QueryOptions): boolean {
+    const { readLevel, hasLagLimit, machine } = this.#deps;
+    const effective = level ?? readLevel;
+    if (effective !== "ONE" && effective !== "LOCAL_ONE") return false;
+    if (after !== undefined || maxLagEntries !== undefined || hasLagLimit) return false;
+    return (
+      this.#isServing && !lacksWrite(machine.getWALPosition(), this.replicator.lastAcknowledged)
+    );
+  }
+
+  #write<T>(
+    body: CommandBody,
+    options: CommandOptions,
+  ): Promise<WriteReceipt & { readonly result: T }> {
+    const data = this.#sender.encode(body);
+    return this.#outerWrites.write(options, () =>
+      this.#afterSetup(options, (left) => this.#sender.send<T>(data, left)),
+    );
+  }
+
+  async #runSetup(prepared: Promise<void>): Promise<void> {
+    const waiting = this.#waiting ?? [];
+    try {
+      await prepared;
+      await this.#setup.run();
+      this.#waiting = undefined;
+      this.#ready.resolve();
+    } catch (error) {
+      this.#setupError = error as Error;
+      this.#ready.reject(error);
+    }
+    for (const resume of waiting) resume();
+  }
+
+  #afterSetup<O extends ApplyOptions, T>(options: O, call: (left: O) => Promise<T>): Promise<T> {
+    const waiting = this.#waiting;
+    if (waiting === undefined) return call(options);
+    if (this.#setupError !== undefined) return Promise.reject(this.#setupError);
+    if (waiting.size >= SQLITE_LIMITS.waitingCallsMax) return Promise.reject(this.#notReady());
+    const left = startCountdown(options, this.#deps.clock);
+    return new Promise((resolve, reject) => {
+      const resume = (): void => {
+        cancel();
+        waiting.delete(resume);
+        options.signal?.removeEventListener("abort", resume);
+        if (this.#waiting === undefined) resolve(call(left?.() ?? options));
+        else reject(this.#setupError ?? this.#notReady());
+      };
+      const { timers, commitTimeoutMs } = this.#deps;
+      const expire = (): void => {
+        if (options.timeoutMs || this.#starting === undefined) resume();
+        else cancel = timers.after(commitTimeoutMs, expire);
+      };
+      let cancel = timers.after(options.timeoutMs || commitTimeoutMs, expire);
+      options.signal?.addEventListener("abort", resume);
+      waiting.add(resume);
+    });
+  }
+
+  #notReady(): ReplicationError {
+    const message = `no statement runs until the database is set up: ${this.#setup.reason}`;
+    return new ReplicationError("NO_LEADER", message, {
+      hint: "start the other nodes, and await ready()",
+    });
+  }
+}
+
+export function fencedWrites(
+  node: Pick<SqliteNode, keyof InteractiveWrites>,
+  fence: Fence,
+): InteractiveWrites {
+  return {
+    execute: async (sql, params, given) => node.execute(sql, params, fence(EXECUTE_OPTIONS, given)),
+    batch: async (statements, given) => node.batch(statements, fence(EXECUTE_OPTIONS, given)),
+    transaction: async <T>(name: TransactionBody<T>, args?: unknown, given?: CommandOptions) =>
+      typeof name === "function"
+        ? node.transaction(name, fence(TRANSACTION_OPTIONS, args ?? given))
+        : node.transaction<T>(name, args, fence(WRITE_OPTIONS, given)),
+  };
+}

@@ -1,0 +1,29 @@
+/** The `CommandRules` of a replicated SQLite file. */
+
+import type { Envelope } from "../../replication/command-envelope.js";
+import type { GateHost, WriteGate, WriterGateDeps } from "../../replication/driver/write-gate.js";
+import { decodeCommand, loggedStatements } from "../format/command.js";
+import { ExecutionGate } from "../gate/execution-gate.js";
+import { statementsOf, verbOf } from "../sql/classify.js";
+
+export { commandToSql } from "./command-sql.js";
+
+const DELETES = ["delete", "drop", "vacuum"];
+const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];
+/** The entry of a write that has changed nothing still takes space in the log. */
+const UNCHANGED_BYTES_MAX = 256 * 1024;
+
+/** Also true for a write that has failed or changed nothing, which SQLite runs on a full disk. */
+export function onlyDeletes({ type, data }: Envelope): boolean {
+  const command = decodeCommand(Number(type), data);
+  if (command === undefined) return false;
+  const { unchanged, error } = command.execution ?? {};
+  if ((unchanged || error !== undefined) && data.length <= UNCHANGED_BYTES_MAX) return true;
+  const verbs = loggedStatements(command).flatMap(([sql]) => Array.from(statementsOf(sql), verbOf));
+  const writes = verbs.filter((verb) => !NEUTRAL.includes(verb));
+  return writes.length > 0 && writes.every((verb) => DELETES.includes(verb));
+}
+
+export function openWriterGate(host: GateHost, deps: WriterGateDeps): WriteGate {
+  return new ExecutionGate(host, deps);
+}

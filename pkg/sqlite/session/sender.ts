@@ -1,0 +1,92 @@
+import { createHash } from "node:crypto";
+import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Replicator } from "../../replication/index.js";
+import type { WriteRouting } from "../../replication/write-routing.js";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import type { WriteReceipt } from "../api/types.js";
+import { fromRejection } from "../errors.js";
+import { ownTimeZone } from "../file/time-zone.js";
+import {
+  type CommandBody,
+  commandChecksum,
+  encodeCommand,
+  SQLITE_COMMAND,
+  setCallerZone,
+} from "../format/command.js";
+import { DISPLACED } from "../format/execution.js";
+import type { WriteClaim } from "../format/gate-protocol.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { parse } from "../values.js";
+
+function routingOf({ transaction, keepalive }: WriteClaim): WriteRouting {
+  return {
+    ordering: transaction === undefined ? "session" : "write lock",
+    isDefaultTimeout: keepalive !== undefined,
+  };
+}
+
+/** Replicates commands and decodes their results. */
+export class Sender {
+  readonly #replicator: Replicator;
+  readonly #header: Buffer;
+  /** Counts the writes without a claim. Those with one come from connections, one at a time. */
+  #pipelined = 0;
+  readonly #idPrefix: string;
+  #ids = 0;
+
+  constructor(replicator: Replicator, header: Buffer) {
+    this.#replicator = replicator;
+    this.#header = header;
+    this.#idPrefix = createHash("sha256").update(header).digest("base64").slice(0, 12);
+  }
+
+  /** An id for keepalives that no other write in the cluster has. */
+  nextId(): string {
+    this.#ids += 1;
+    return `${this.#idPrefix}${this.#ids}`;
+  }
+
+  encode(body: CommandBody, chunk?: Uint8Array, zone = ownTimeZone()): Buffer {
+    const data = encodeCommand(this.#header, body, chunk);
+    setCallerZone(data, zone);
+    if (data.length <= COMMAND_DATA_BYTES_MAX) return data;
+    throw new ReplicationError(
+      "TOO_LARGE",
+      `the write has ${data.length} bytes and was not applied; the limit is ${COMMAND_DATA_BYTES_MAX / 2 ** 20} MiB, and a blob counts 4/3 of its size: split the write`,
+    );
+  }
+
+  async send<T>(
+    data: Buffer,
+    given: CommandOptions = {},
+    claim?: WriteClaim,
+  ): Promise<WriteReceipt & { readonly result: T }> {
+    // The gate takes a claimed timeout for the time that a statement may run without its caller.
+    const timeoutMs = claim?.keepalive === undefined ? given.timeoutMs : undefined;
+    if (claim === undefined) this.#pipelined += 1;
+    const number = this.#pipelined;
+    const routing = claim === undefined ? given.routing : routingOf(claim);
+    const options =
+      timeoutMs || claim
+        ? { ...given, routing, claim: { ...claim, ...(timeoutMs ? { timeoutMs } : {}) } }
+        : given;
+    for (let retries = 0; ; retries += 1) {
+      try {
+        const receipt = await this.#replicator.apply({ type: SQLITE_COMMAND, data }, options);
+        const { index, term, durability, replayed } = receipt;
+        const [checksum, result] = parse(receipt.result as string) as [number, T];
+        if (replayed && checksum !== commandChecksum(data)) throw fromRejection(KEY_REUSED);
+        return { index, term, durability, replayed, result };
+      } catch (error) {
+        if (!(error instanceof ReplicationError)) throw error;
+        const isDisplaced = error.message === DISPLACED.message && !given.signal?.aborted;
+        // A retry would take effect after the later call, and could overwrite its value.
+        const isOvertaken = claim === undefined && number !== this.#pipelined;
+        if (!isDisplaced || isOvertaken || retries === SQLITE_LIMITS.displacedRetriesMax)
+          throw fromRejection(error);
+      }
+    }
+  }
+}

@@ -1,0 +1,23 @@
+/** Messages on the blocking channel, through which the writer calls the application's thread. */
+
+import type { Logger } from "../../runtime/index.js";
+import type { FunctionCall } from "../api/transactions.js";
+import type { Rejection } from "../errors.js";
+
+/** An encoded result, or an error. */
+export type Completion = string | Rejection;
+
+export type FromWriter =
+  | ({ readonly kind: "call" } & FunctionCall)
+  | { readonly kind: "response"; readonly completion: Completion }
+  /** The file is about to be replaced. The writer waits for `suspended`. */
+  | { readonly kind: "suspend" }
+  | { readonly kind: "resume" }
+  /** Another program has written to the file. */
+  | { readonly kind: "modified" }
+  | { readonly kind: "log"; readonly record: Parameters<Logger["log"]> };
+
+export type ToWriter =
+  | { readonly kind: "statement"; readonly text: string }
+  | { readonly kind: "return"; readonly completion: Completion }
+  | { readonly kind: "suspended" };

@@ -1,0 +1,81 @@
+/** Warns when the application writes a database other than the replicated one. */
+
+import { statSync } from "node:fs";
+import { canonicalPath } from "../../../runtime/node/canonical-path.js";
+import { afterIfRunning, writeStandardError } from "../../../runtime/node/host-process.js";
+import { loadSettings } from "../../settings/load-settings.js";
+import { fromStartDirectory } from "../start-directory.js";
+
+const FIRST_CHECK_MS = 250;
+const CHECK_MS_MAX = 10_000;
+/** An application may have a file for each of its users. */
+const WATCHED_MAX = 100;
+const WARNINGS_MAX = 10;
+
+/** The stamp of each file at its open; null once it has been reported. */
+const watched = new Map<string, string | null>();
+let warnings = 0;
+let localPatterns: readonly RegExp[] | undefined;
+
+/** Call before the real driver opens the file. */
+export function watchOtherFile(file: string): void {
+  if (watched.has(file) || warnings >= WARNINGS_MAX || mayStayLocal(file)) return;
+  if (watched.size === 0) process.on("exit", checkAll);
+  const [oldest = ""] = [...watched].find(([, stamp]) => stamp !== null) ?? [];
+  if (watched.size >= WATCHED_MAX && !check(oldest)) watched.delete(oldest);
+  watched.set(file, stampOf(file));
+  const checkAfter = (delayMs: number): void =>
+    afterIfRunning(delayMs, () => {
+      if (watched.get(file) && !check(file)) checkAfter(Math.min(2 * delayMs, CHECK_MS_MAX));
+    });
+  checkAfter(FIRST_CHECK_MS);
+}
+
+function checkAll(): void {
+  for (const file of watched.keys()) check(file);
+}
+
+/** @returns whether the file has been written */
+function check(file: string): boolean {
+  const before = watched.get(file);
+  if (!before || before === stampOf(file)) return false;
+  watched.set(file, null);
+  warnings += 1;
+  const last = warnings === WARNINGS_MAX ? ". No further file is reported" : "";
+  if (warnings <= WARNINGS_MAX)
+    writeStandardError(
+      `nornic-replication: Warning: ${file} was written, but is not replicated, so its data stays on this machine. If that is intended, list it in NORNICDB_SQLITE_LOCAL_FILES${last}\n`,
+    );
+  return true;
+}
+
+/** An open alone creates files of 0 bytes at most. */
+function stampOf(file: string): string {
+  const stamps = [file, `${file}-wal`].map((one) => {
+    try {
+      const { size, mtimeMs } = statSync(one);
+      return size > 0 ? `${size} ${mtimeMs}` : "";
+    } catch {
+      return "";
+    }
+  });
+  return stamps.join();
+}
+
+function mayStayLocal(file: string): boolean {
+  localPatterns ??= localFiles().map((given) => {
+    const parts = canonicalPath(fromStartDirectory(given)).split("*");
+    const escaped = parts.map((part) => part.replace(/[^\w]/g, "\\$&"));
+    return new RegExp(`^${escaped.join(".*")}($|[\\\\/])`);
+  });
+  return localPatterns.some((pattern) => pattern.test(canonicalPath(file)));
+}
+
+function localFiles(): readonly string[] {
+  try {
+    return loadSettings({ env: process.env }).values.sqlite_local_files ?? [];
+  } catch {
+    // The open of the replicated file reports invalid settings.
+    return [];
+  }
+}

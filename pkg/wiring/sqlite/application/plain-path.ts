@@ -1,0 +1,39 @@
+/** What the preload does at the application's path without a node. */
+
+import { existsSync } from "node:fs";
+import { sqliteFile } from "../../../data-dir/layout.js";
+import { createEmptyFile } from "../../../sqlite/adoption/guard/path-guard.js";
+import { SqliteError } from "../../../sqlite/errors.js";
+import { connect } from "../../../sqlite/file/connection.js";
+import { isAdoptable } from "../../../sqlite/writer/adopt.js";
+import { loadApplicationSettings } from "../../settings/application-settings.js";
+import { fromStartDirectory, START_DIRECTORY } from "../start-directory.js";
+import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
+
+/** Called with each name that a real driver opens. */
+export function refuseIfReplicated(filename: string): void {
+  const opened = pathOf(filename);
+  const file = opened === undefined ? undefined : replicatedFile();
+  if (opened === undefined || file === undefined || !isSamePath(opened, file)) return;
+  throw new SqliteError(
+    "SQLITE_CANTOPEN",
+    `${file} is replicated, but this copy of the driver was loaded past the preload, by a loader or from a bundle: compile the application first, mark the driver as external, or import nornic-replication/better-sqlite3 or nornic-replication/sqlite3`,
+  );
+}
+
+/** Creates an empty file if the replica has tables. The node replaces it with the guard file. */
+export function createFileOfDatabase(): void {
+  try {
+    const { config } = loadApplicationSettings({ env: process.env }, START_DIRECTORY);
+    const replica = fromStartDirectory(sqliteFile(config));
+    if (!existsSync(replica)) return;
+    const connection = connect(replica, "read");
+    try {
+      if (!isAdoptable(connection)) createEmptyFile(replicatedFile() as string);
+    } finally {
+      connection.close();
+    }
+  } catch {
+    // The start of the node reports invalid settings and an unusable replica.
+  }
+}

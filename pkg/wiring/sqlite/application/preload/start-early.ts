@@ -1,0 +1,23 @@
+import { subscribe } from "node:diagnostics_channel";
+import type { Server } from "node:net";
+import { startNodeOnRequest } from "../../main-thread-node.js";
+import { substitutes } from "./substitute-drivers.js";
+import { recordListening } from "./unopened-file.js";
+
+/**
+ * Starts the node when the process first listens on a port, or when a worker thread needs it. A
+ * service has read its `.env` file by then, and npm or a migration tool never listens.
+ */
+export function startNodeEarly(): void {
+  let hasListened = false;
+  subscribe("tracing:net.server.listen:asyncEnd", (message) => {
+    const address = (message as { readonly server: Server }).server.address();
+    const { NORNICDB_SQLITE_FILE, NORNICDB_CONFIG, NORNIC_NODE_FILE } = process.env;
+    if (hasListened || typeof address === "string") return;
+    if (!(NORNICDB_SQLITE_FILE || NORNICDB_CONFIG || NORNIC_NODE_FILE)) return;
+    hasListened = true;
+    recordListening();
+    substitutes().startEarly("listening");
+  });
+  startNodeOnRequest(() => substitutes().startEarly("worker"));
+}

@@ -1,0 +1,19 @@
+/** What the preload puts in place of an application's own drivers. */
+
+import { betterSqlite3Module } from "../../../../sqlite/drivers/better-sqlite3/module.js";
+import { sqlite3Module } from "../../../../sqlite/drivers/sqlite3/module.js";
+import { nodeOf } from "../process-node.js";
+import { recordDriver } from "./unopened-file.js";
+
+export { createFileOfDatabase, refuseIfReplicated } from "../plain-path.js";
+export { startEarly } from "../process-node.js";
+
+export function forBetterSqlite3(real: Parameters<typeof betterSqlite3Module>[1]): unknown {
+  recordDriver();
+  return betterSqlite3Module(nodeOf, real);
+}
+
+export function forSqlite3(real: unknown): unknown {
+  recordDriver();
+  return sqlite3Module(nodeOf, () => real);
+}

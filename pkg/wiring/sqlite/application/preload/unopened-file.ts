@@ -1,0 +1,76 @@
+/** Warns if a preloaded application does not open the replicated file, as with a mistyped path. */
+
+import { subscribe } from "node:diagnostics_channel";
+import { statSync } from "node:fs";
+import {
+  afterIfRunning,
+  processStartMs,
+  writeStandardError,
+} from "../../../../runtime/node/host-process.js";
+import { fromStartDirectory } from "../../start-directory.js";
+
+const WAIT_MS = 30_000;
+const LISTED_FILES_MAX = 5;
+
+const otherFiles = new Set<string>();
+const seen = { hasDriver: false, hasListened: false, hasChildren: false };
+
+/** Sets a variable that children inherit, because they need not open the file too. */
+export function recordReplicatedOpen(): void {
+  process.env.NORNIC_SQLITE_OPENED = "1";
+}
+
+export function recordOtherOpen(file: string): void {
+  if (otherFiles.size < LISTED_FILES_MAX) otherFiles.add(file);
+}
+
+export function recordDriver(): void {
+  seen.hasDriver = true;
+}
+
+export function recordListening(): void {
+  seen.hasListened = true;
+}
+
+export function warnUnlessOpened(): void {
+  let hasWarned = false;
+  for (const channel of ["child_process", "worker_threads"])
+    subscribe(channel, () => {
+      seen.hasChildren = true;
+    });
+  const check = (): void => {
+    if (hasWarned || process.env.NORNIC_SQLITE_OPENED || !isSuspect()) return;
+    hasWarned = true;
+    const file = process.env.NORNICDB_SQLITE_FILE || "the replicated file";
+    const others = otherFiles.size > 0 ? ` It has opened ${[...otherFiles].join(", ")}.` : "";
+    writeStandardError(
+      `nornic-replication: Warning: this process has not opened ${file} with better-sqlite3 or sqlite3, so it replicates nothing.${others} Set NORNICDB_SQLITE_FILE to the application's path, and keep the driver out of its bundle\n`,
+    );
+  };
+  afterIfRunning(WAIT_MS, check);
+  process.once("exit", check);
+}
+
+function isSuspect(): boolean {
+  if (otherFiles.size > 0 || wasWrittenDirectly()) return true;
+  // A launcher such as npm leaves the file, and this warning, to its child.
+  if (!seen.hasListened) return !seen.hasChildren;
+  // A service that has loaded its driver may open the file at its first request.
+  const { workers = {} } = process.getBuiltinModule("node:cluster") as { workers?: object };
+  return !seen.hasDriver && Object.keys(workers).length === 0;
+}
+
+/** It is not read, because closing a descriptor would release the locks of the program that has it. */
+function wasWrittenDirectly(): boolean {
+  const given = process.env.NORNICDB_SQLITE_FILE;
+  const file = given && fromStartDirectory(given);
+  if (!file) return false;
+  const startMs = processStartMs();
+  return [file, `${file}-wal`].some((one) => {
+    const stats = statSync(one, { throwIfNoEntry: false });
+    // The size of a guard file is no multiple of a page.
+    const isDatabase =
+      stats !== undefined && stats.size > 0 && (one !== file || stats.size % 512 === 0);
+    return isDatabase && stats.mtimeMs > startMs;
+  });
+}

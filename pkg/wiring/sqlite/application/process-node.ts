@@ -1,0 +1,100 @@
+/** How a thread that uses the drivers reaches the machine's node, from its first open or listen on. */
+
+import path from "node:path";
+import { isMainThread } from "node:worker_threads";
+import {
+  beforeEndingSignal,
+  beforeProcessExit,
+  writeStandardError,
+} from "../../../runtime/node/host-process.js";
+import { withHint } from "../../../sqlite/drivers/errors.js";
+import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.js";
+import type { DriverNode } from "../../../sqlite/drivers/node.js";
+import { applicationSettings } from "../application-settings.js";
+import { supervisedNode } from "../client-variables.js";
+import { standardErrorLogger } from "../standard-error-logger.js";
+import { type StartedNode, startDriverNode } from "../thread/start-driver-node.js";
+import { watchOtherFile } from "./other-files.js";
+import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
+import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
+
+let started: StartedNode | undefined;
+
+/**
+ * @returns undefined if the real driver must open this name
+ * @throws Error if the name may be the replicated file, and the settings are missing or invalid
+ */
+export function nodeOf(filename: string, isCopy = false): DriverNode | undefined {
+  const opened = pathOf(filename);
+  if (opened === undefined) return undefined;
+  const file = replicatedFile();
+  if (file === undefined)
+    throw new Error(
+      `NORNICDB_SQLITE_FILE is not set: set it to the file to replicate, such as ${opened}`,
+    );
+  if (!isSamePath(opened, file)) {
+    recordOtherOpen(path.resolve(opened));
+    if (!isCopy) watchOtherFile(path.resolve(opened));
+    return undefined;
+  }
+  recordReplicatedOpen();
+  started ??= start(file);
+  return started.node;
+}
+
+/**
+ * Starts the node before the file is opened, so that an idle service is a member too. Invalid
+ * settings are only reported, because the first open fails with them.
+ */
+export function startEarly(reason: "listening" | "worker"): void {
+  try {
+    const file = replicatedFile();
+    if (file !== undefined) started ??= start(file);
+    if (reason === "listening") started?.onListening();
+  } catch (error) {
+    writeStandardError(`nornic-replication: The node did not start: ${withHint(error as Error)}\n`);
+  }
+}
+
+function start(file: string): StartedNode {
+  const supervised = supervisedNode();
+  if (supervised !== undefined) {
+    const launch = process.env[LAUNCH_VARIABLE];
+    return startDriverNode({ ...supervised, launch, logger: standardErrorLogger() });
+  }
+  const settings = applicationSettings(process.env);
+  const options = { file, dataDir: settings.config.dataDir, logger: settings.logger, settings };
+  return isMainThread ? startInMainThread(options) : startDriverNode(options);
+}
+
+/** Stops the node before the process ends, if this process has started it. */
+function startInMainThread(options: Parameters<typeof startDriverNode>[0]): StartedNode {
+  let isHosting = false;
+  let hasHandlers = false;
+  const handleSignals = (): void => {
+    if (!isHosting || hasHandlers) return;
+    hasHandlers = true;
+    beforeEndingSignal(stop);
+  };
+  const node = startDriverNode({
+    ...options,
+    onOpened: handleSignals,
+    onHosting() {
+      isHosting = true;
+      // While an open blocks the thread, only the default action of a signal can end the process.
+      if (!node.node.file.isBlocking) handleSignals();
+      else void Promise.resolve().then(handleSignals);
+    },
+  });
+  const stop = (): boolean => {
+    try {
+      node.closeBlocking();
+      return true;
+    } catch (error) {
+      writeStandardError(`nornic-replication: The stop failed: ${withHint(error as Error)}\n`);
+      return false;
+    }
+  };
+  beforeProcessExit(stop);
+  return node;
+}

@@ -1,0 +1,185 @@
+/** The node behind an application's file, which serves every process of its machine. */
+
+import { mkdirSync } from "node:fs";
+import type { Socket } from "node:net";
+import path from "node:path";
+import { deferred, once } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
+import { localSocket, pipeDirectory } from "../../../data-dir/layout.js";
+import { reportApplication } from "../../../replication/client/application-status.js";
+import { listenLocal } from "../../../runtime/node/local-socket.js";
+import { systemRandom } from "../../../runtime/node/random.js";
+import { fileForms } from "../../../sqlite/drivers/link/frames.js";
+import { Pipes } from "../../../sqlite/drivers/pipe/pipes.js";
+import type { ReadRule } from "../../../sqlite/drivers/protocol.js";
+import { LocalClients } from "../../../sqlite/drivers/server/clients.js";
+import { serveSocket } from "../../../sqlite/drivers/server/serve-socket.js";
+import { DriverService } from "../../../sqlite/drivers/server/service.js";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
+import { ReadStatus } from "../../../sqlite/remote/read-status.js";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
+import { LocalAdmin } from "../../local-admin.js";
+import type { ApplicationSettings } from "../application-settings.js";
+import { clientVariables } from "../client-variables.js";
+import { recordApplicationFile } from "./application-path.js";
+import { openInThisThread } from "./open-in-this-thread.js";
+import { preloadedApplication } from "./preloaded-application.js";
+import { standbyBarrier } from "./standby-reads.js";
+
+export interface HostOptions {
+  /** The node belongs to `run`: it needs its socket, and no client replaces it. */
+  readonly isSupervised: boolean;
+}
+
+export interface HostedNode {
+  readonly node: SqliteNode;
+  readonly clients: LocalClients;
+  /** Settles when the node has started, which may be before the database is set up. */
+  readonly started: Promise<unknown>;
+  /** The database is set up, and the application's file exists if it has tables. */
+  readonly ready: Promise<void>;
+  /** Called when an import has replaced the database. */
+  readonly importListeners: Set<() => void>;
+  /** Disconnects the clients, and then closes the node. */
+  close(): Promise<void>;
+}
+
+/**
+ * Starts the node in the calling thread, and resolves before it has opened its log.
+ * @throws Error with code `ELOCKED` if another process has the data directory
+ */
+export function hostApplicationNode(
+  settings: ApplicationSettings,
+  options: HostOptions,
+): Promise<HostedNode> {
+  const { config, definition, logger, warnings } = settings;
+  const hosted = deferred<HostedNode>();
+  const localAdmin = new LocalAdmin(logger);
+  // The socket must be gone before the directory's lock is, or its removal could hit the next one.
+  const beforeUnlock = new Set<() => void>();
+  const started: Promise<unknown> = openInThisThread(config, definition, {
+    logger,
+    localAdmin,
+    beforeUnlock,
+    async onCreated(node, machine) {
+      for (const line of warnings) logger.log(...line);
+      hosted.resolve(
+        await serve({ ...settings, ...options, node, machine, started, localAdmin, beforeUnlock }),
+      );
+    },
+  });
+  started.catch(hosted.reject);
+  return hosted.promise;
+}
+
+interface ServeDeps extends ApplicationSettings, HostOptions {
+  readonly node: SqliteNode;
+  readonly machine: SqliteMachine;
+  readonly started: Promise<unknown>;
+  readonly localAdmin: LocalAdmin;
+  readonly beforeUnlock: Set<() => void>;
+}
+
+async function serve(deps: ServeDeps): Promise<HostedNode> {
+  const { config, definition, node, machine, started, isSupervised } = deps;
+  const location = { dataDir: config.dataDir, file: definition.from ?? "" };
+  const endpoint = await openEndpoint(deps, (socket) =>
+    serveSocket(socket, { clients, isSupervised, file: fileForms(location) }),
+  );
+  if (endpoint && !definition.isTrial) recordApplicationFile(location.dataDir, location.file);
+  const { status } = endpoint ?? {};
+  const directory = path.resolve(pipeDirectory(config));
+  const pipes =
+    endpoint &&
+    new Pipes({ ...deps, directory, writer: machine.writerCalls, random: systemRandom });
+  const service = new DriverService({ ...deps, ...readsOf(deps), status, pipes });
+  const clients: LocalClients = new LocalClients({
+    ...node.connectionDeps,
+    env: clientVariables(location),
+    serverDeps: (isInProcess) => service.serverDeps(isInProcess),
+  });
+  if (!isSupervised)
+    reportApplication(
+      node.replicator,
+      preloadedApplication(clients, () => !machine.feed.isClosed, definition.isTrial === true),
+    );
+  machine.recallReaders.add(() => {
+    status?.revoke();
+    clients.recall();
+  });
+  const endClients = once(() => {
+    endpoint?.refuseClients();
+    return clients.close();
+  });
+  const disconnect = once(() => {
+    endpoint?.close();
+    return endClients();
+  });
+  deps.beforeUnlock.add(() => void disconnect());
+  // The feed also closes when the node fails. `nornicctl` must still reach it then.
+  machine.feed.listeners.add(() => machine.feed.isClosed && void endClients());
+  node.replicator.onEvent((event) => {
+    if (event.kind === "state" && event.state === "stopping") void disconnect();
+  });
+  const ready = service.ready();
+  ready.catch(() => {});
+  const close = once(async () => void (await Promise.all([disconnect(), node.close()])));
+  return { node, clients, started, ready, close, importListeners: machine.importListeners };
+}
+
+function readsOf({ config, node, sharesBarriers }: ServeDeps): {
+  readonly rule: ReadRule;
+  readonly beforeRead: (() => Promise<void>) | undefined;
+} {
+  const { readConsistency, isReadConsistencySet } = config.cluster;
+  const ofStandby = config.mode === "ha_standby" ? standbyBarrier(node.replicator) : undefined;
+  // By default, a standby catches up before it reads.
+  const beforeRead = isReadConsistencySet ? undefined : ofStandby;
+  return { beforeRead, rule: { level: beforeRead ? "LEADER" : readConsistency, sharesBarriers } };
+}
+
+/** @returns undefined if the volume has no sockets. Without `run`, the node then serves one thread. */
+async function openEndpoint(
+  { config, logger, isSupervised, localAdmin }: ServeDeps,
+  onClient: (socket: Socket) => void,
+): Promise<{ readonly status: ReadStatus; refuseClients(): void; close(): void } | undefined> {
+  const file = localSocket(config);
+  const sockets = new Set<Socket>();
+  let servesClients = true;
+  const onConnection = (socket: Socket): void => {
+    sockets.add(socket);
+    socket.on("error", () => {}).on("close", () => sockets.delete(socket));
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first);
+      if (first[0] !== 0) return void localAdmin.accept(socket);
+      if (!servesClients) return void socket.destroy();
+      onClient(socket);
+      socket.resume();
+    });
+  };
+  let opened: ReadStatus | undefined;
+  try {
+    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+    const status = new ReadStatus(
+      config.dataDir,
+      Buffer.from(systemRandom.bytes(4)).readUInt32LE(),
+    );
+    opened = status;
+    const listener = await listenLocal(file, onConnection);
+    const close = (): void => {
+      listener.close();
+      for (const socket of sockets) socket.destroy();
+    };
+    const refuseClients = (): void => {
+      servesClients = false;
+      status.close();
+    };
+    return { status, refuseClients, close };
+  } catch (error) {
+    opened?.close();
+    if (isSupervised) throw error;
+    const text = `[sqlite] No other process or thread can open the database, because the socket ${file} cannot be created (${messageOf(error)}): use a data directory on a local volume`;
+    logger.log("warn", "sqlite_socket_unavailable", text);
+    return undefined;
+  }
+}

@@ -1,0 +1,118 @@
+/** Converts between a replica and a plain SQLite file, outside a running node. */
+
+import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import {
+  type DataDirectories,
+  PENDING_RESTORE,
+  sqliteFile,
+  walDirectory,
+} from "../../../data-dir/layout.js";
+import type { Entry } from "../../../replication/ports/index.js";
+import { SkipList } from "../../../replication/skip/skip-list.js";
+import { canonicalPath } from "../../../runtime/node/canonical-path.js";
+import { nodeFileSystem } from "../../../runtime/node/file-system.js";
+import { syncDirectoryNow } from "../../../runtime/node/sync-path.js";
+import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
+import { invalid } from "../../../sqlite/errors.js";
+import { schemaObjects } from "../../../sqlite/file/catalog.js";
+import { withConnection } from "../../../sqlite/file/connection.js";
+import { dropInternalTables } from "../../../sqlite/file/metadata.js";
+import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.js";
+import { copySource } from "../../../sqlite/scan/copy-source.js";
+import { readLog } from "../../../wal/index.js";
+import { hasMembership } from "../../modes/mode-change.js";
+import { restoreSqliteFile } from "../../restore/sqlite-file.js";
+
+export interface StoppedExport {
+  readonly position: number;
+  /** The entries after it, which this member does not know to be committed. */
+  readonly undecided: number;
+  readonly isStandalone: boolean;
+}
+
+/** Writes the replica of a locked node, with the committed entries that it lacks. It changes no file of the node. */
+export async function exportStopped(
+  directories: DataDirectories,
+  target: string,
+): Promise<StoppedExport> {
+  const fileSystem = nodeFileSystem();
+  if (existsSync(join(directories.replicationDir, PENDING_RESTORE.log)))
+    throw invalid("no file was written, because a restore is pending: start the node once");
+  const log = readLog({ directory: walDirectory(directories), fileSystem });
+  // The command may have been given only the directory, without the node's mode.
+  const isStandalone =
+    log.hardState.epoch === 0 && !hasMembership(directories.replicationDir, log, fileSystem);
+  const skips = new SkipList(fileSystem, directories.replicationDir);
+  const snapshot = await stoppedReplica(sqliteFile(directories)).snapshot();
+  try {
+    const applied = snapshot.position.index;
+    if (log.base.index > applied)
+      throw invalid(
+        "no file was written, because the log does not continue the replica: run nornicctl doctor",
+      );
+    // A single node commits its whole log at its next start.
+    const committed = Math.max(
+      applied,
+      isStandalone ? log.last.index : Math.min(log.hardState.commit, log.last.index),
+    );
+    async function* segments(): AsyncGenerator<{ entries: readonly Entry[]; digest: undefined }> {
+      for (const batch of log.batchesAfter(applied)) {
+        const entries = batch.filter(({ index }) => index <= committed);
+        if (entries.length === 0) return;
+        yield { entries: skips.filter(entries), digest: undefined };
+      }
+    }
+    await restoreSqliteFile({ snapshot, segments, sizeBytes: snapshot.sizeBytes }, target);
+    return {
+      position: committed,
+      undecided: Math.max(0, log.last.index - committed),
+      isStandalone,
+    };
+  } finally {
+    await snapshot.close();
+  }
+}
+
+/** Puts the file that `write` creates in place of a guard file. Any other file there is refused. */
+export async function replaceGuard<T>(
+  path: string,
+  write: (target: string) => Promise<T>,
+): Promise<T> {
+  const file = canonicalPath(path);
+  const check = (): void => {
+    const journal = ["-wal", "-journal"].map((suffix) => file + suffix).find(existsSync);
+    const other = examinePath(file).kind === "file" ? file : journal;
+    if (other !== undefined)
+      throw invalid(`nothing was changed, because ${other} is not a guard file: move it away`);
+  };
+  check();
+  const temporary = `${file}.leaving-${process.pid}`;
+  try {
+    const result = await write(temporary);
+    check();
+    // The application may run as another user than this command.
+    const guard = statSync(file, { throwIfNoEntry: false });
+    const { uid, gid } = guard ?? statSync(dirname(file));
+    if (guard !== undefined) chmodSync(temporary, guard.mode);
+    if (process.getuid?.() === 0) chownSync(temporary, uid, gid);
+    renameSync(temporary, file);
+    syncDirectoryNow(dirname(file));
+    return result;
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+}
+
+/**
+ * Copies a file that is to be imported, and checks it as an adoption does.
+ * @returns the number of its tables
+ */
+export async function copyForImport(source: string, copy: string): Promise<number> {
+  if (statSync(source).size === 0) throw invalid(`${source} cannot be imported: it has 0 bytes`);
+  await copySource(source, copy, "imported");
+  return withConnection(copy, (connection) => {
+    dropInternalTables(connection);
+    return schemaObjects(connection).filter(({ type }) => type === "table").length;
+  });
+}

@@ -1,0 +1,159 @@
+import { SERVICE_LIMITS } from "../../../admin/limits.js";
+import { authenticationOf } from "../../../admin/listeners/authentication.js";
+import { clientTlsOf, renewedClientTls } from "../../../admin/listeners/client-tls.js";
+import { originPolicyOf } from "../../../admin/listeners/origin-policy.js";
+import type { MemoryMonitor } from "../../../admin/memory/memory-monitor.js";
+import { monitorProcess, planOfBudget } from "../../../admin/memory/process-budget.js";
+import { runChecks } from "../../../admin/monitoring/health-checks.js";
+import { readAvailability } from "../../../admin/read-availability.js";
+import { formatHostPort, isLoopback } from "../../../config/address.js";
+import type { Config } from "../../../config/index.js";
+import type { HranaNode } from "../../../hrana/context.js";
+import { limitsWithin } from "../../../hrana/limits.js";
+import { HranaServer } from "../../../hrana/server.js";
+import { applicationOf } from "../../../replication/client/application-status.js";
+import { reportStateProblems } from "../../../replication/client/state-problems.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { explainAddressError } from "../../../replication/listen-error.js";
+import type { Address, Metrics } from "../../../runtime/index.js";
+import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
+import { heapLimitBytes } from "../../../runtime/node/thread-limits.js";
+import { threadProgram } from "../../../runtime/node/threads.js";
+import { ReaderProcesses } from "../../../sqlite/listener/reader-process/reader-processes.js";
+import { SqliteNode, type SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
+import {
+  type SecretWatcher,
+  secretDigests,
+  watchSecretFiles,
+} from "../../settings/secret-files.js";
+import { ReplicatedFlags } from "./flag-store.js";
+import { listenerReads } from "./listener-reads.js";
+
+/** The rest of the memory budget is for the processes that run queries. */
+const OWN_SHARE = 5 / 8;
+
+/** A SQLite node with a Hrana listener in the same thread. */
+export class ServingNode extends SqliteNode {
+  hranaUrl: string | undefined;
+  listener: HranaServer | undefined;
+  readonly #deps: SqliteNodeDeps;
+  readonly #config: Config;
+  readonly #address: Address;
+  readonly #metrics: Metrics | undefined;
+  #monitor: MemoryMonitor | undefined;
+  #watcher: SecretWatcher | undefined;
+  #isStarting = true;
+  #listenerClosed: Promise<void> | undefined;
+
+  constructor(deps: SqliteNodeDeps, config: Config, address: Address, metrics?: Metrics) {
+    super(deps);
+    this.#deps = deps;
+    this.#config = config;
+    this.#address = address;
+    this.#metrics = metrics;
+  }
+
+  /** Listens first, so that an unusable address fails the start before the setup changes anything. */
+  override async start(): Promise<void> {
+    const { feed } = this.#deps.machine;
+    // The node also stops without `close`: in a failed start, and through its replicator.
+    feed.listeners.add(() => feed.isClosed && void this.#closeListener());
+    await this.#listen();
+    await super.start();
+    this.#isStarting = false;
+  }
+
+  override async close(): Promise<void> {
+    await this.#closeListener();
+    await super.close();
+  }
+
+  async #listen(): Promise<void> {
+    const config = this.#config;
+    const address = this.#address;
+    const digests = secretDigests(config);
+    const authentication = authenticationOf(config);
+    // `loadConfig` checks this too, but a program can change the configuration that it returns.
+    if (authentication.kind === "none" && !isLoopback(address.host)) {
+      const message = "the Hrana listener would accept remote connections without authentication";
+      const hint = "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1";
+      throw new ReplicationError("INVALID", message, { field: "NORNICDB_HRANA_ADDR", hint });
+    }
+    let tls = clientTlsOf(config);
+    const program = threadProgram("sqlite-reader-worker", import.meta.url);
+    // In an application, the budget limits the listener and its readers, but not the process.
+    const ofProcess = processMemoryPlan();
+    const plan = ofProcess ?? planOfBudget(config.memoryBytes, false, this.#deps.logger);
+    this.#monitor = ofProcess && monitorProcess(OWN_SHARE * ofProcess.budgetBytes, this.#deps);
+    const readers = new ReaderProcesses({
+      ...this.#deps,
+      file: this.path,
+      program,
+      timeoutMs: config.query.timeoutMs,
+      processesMax: plan?.workersMax,
+      heapMib: plan && Math.floor(plan.budgetBytes / 4 / 2 ** 20),
+      resultRoom: () => server.resultRoom,
+    });
+    this.#deps.machine.otherReaders.add(readers);
+    const server: HranaServer = new HranaServer({
+      ...this.#deps,
+      ...originPolicyOf(config),
+      ...this.#nodeOf(readers),
+      slowQueryMs: config.query.slowThresholdMs,
+      limits: limitsWithin(heapLimitBytes(), plan?.budgetBytes),
+      makeRoom: this.#monitor?.makeRoom,
+      address,
+      authentication,
+      tls,
+      nodeId: config.nodeId ?? "this node",
+      trustedProxies: config.http.trustedProxies,
+    });
+    if (this.#metrics) server.streams.recordIn(this.#metrics);
+    const bound = await server.listen().catch(explainAddressError("hrana"));
+    const url = `${tls ? "https" : "http"}://${formatHostPort(bound)}`;
+    this.listener = server;
+    this.hranaUrl = url;
+    const logger = this.#deps.logger.child({ component: "hrana" });
+    this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () => {
+      const renewed = renewedClientTls(config, tls);
+      server.reload(authenticationOf(config), renewed);
+      tls = renewed;
+    });
+    reportStateProblems(this.#deps.replicator, this.#watcher.problems);
+    logger.log("info", "hrana_listening", "The listener for libSQL clients is open", {
+      url,
+    });
+  }
+
+  #nodeOf(readers: ReaderProcesses): HranaNode {
+    const { replicator, machine, timers } = this.#deps;
+    const { mode } = this.#config;
+    const reads = listenerReads(this.#deps, this.#config, readers, this.readsOn(readers));
+    const sources = {
+      replicator,
+      timers,
+      storage: machine,
+      limits: SERVICE_LIMITS,
+      workers: { stuckReason: () => this.pendingSetup() ?? null },
+    };
+    return {
+      source: { connect: (options) => this.connectWith(reads, options) },
+      probed: {
+        health: () => replicator.health(),
+        checks: (names) => runChecks(names, sources),
+        canRead: readAvailability(this.#config, replicator),
+        application: () => applicationOf(replicator),
+      },
+      isStarting: () => this.#isStarting,
+      flagStore: new ReplicatedFlags(this.#deps, (changes) => this.writeClientFlags(changes)),
+      members: mode === "standalone" ? undefined : replicator,
+    };
+  }
+
+  #closeListener(): Promise<void> | undefined {
+    this.#watcher?.close();
+    this.#monitor?.stop();
+    this.#listenerClosed ??= this.listener?.close();
+    return this.#listenerClosed;
+  }
+}

@@ -1,0 +1,145 @@
+import { messageOf } from "../../../base/message-of.js";
+import { localSocket } from "../../../data-dir/layout.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { connectLocal } from "../../../runtime/node/local-socket.js";
+import { systemRandom } from "../../../runtime/node/random.js";
+import { codeOf } from "../../../runtime/node/system-error.js";
+import { systemTimers } from "../../../runtime/node/time.js";
+import { withHint } from "../../../sqlite/drivers/errors.js";
+import { DRIVER_LIMITS } from "../../../sqlite/drivers/limits.js";
+import { fileForms, type Hello, LINK_VERSION } from "../../../sqlite/drivers/link/frames.js";
+import {
+  type ConnectionEvents,
+  DriverLink,
+  type NodeConnection,
+} from "../../../sqlite/drivers/link/link.js";
+import { connectToNode } from "../../../sqlite/drivers/link/socket-connection.js";
+import type { DriverCall } from "../../../sqlite/drivers/protocol.js";
+import { invalid } from "../../../sqlite/errors.js";
+import { NO_RESPONSE } from "../../../sqlite/remote/protocol.js";
+import { requestNodeFromMainThread } from "../main-thread-node.js";
+import type { DriversRole, Post, RunningRole } from "./thread-messages.js";
+
+/** The errors of a socket on which no node listens at present. */
+const NO_LISTENER = ["ENOENT", "ENOTDIR", "ECONNREFUSED", "ECONNRESET", "EAGAIN"];
+
+/** Beside a thread of the application: sends the calls of its drivers to the machine's node. */
+export function serveDrivers(role: DriversRole, post: Post): RunningRole {
+  const finder = new NodeFinder(role, post);
+  let opens = 0;
+  const link = new DriverLink({
+    timers: systemTimers,
+    clientId: Buffer.from(systemRandom.bytes(9)).toString("base64url"),
+    connect: (events) => finder.connect(events),
+    absence: () => finder.absence(),
+    onRefusal(error) {
+      // Otherwise the open reports it.
+      if (opens > 0) return;
+      const text = `[sqlite] This process has no node: ${withHint(error as Error)}`;
+      post({ kind: "log", line: ["error", "sqlite_setup_failed", text] });
+    },
+    notify(kind) {
+      if (kind === "disconnected") finder.onDisconnected();
+      post(kind === "disconnected" ? { kind: "recall", isDisconnected: true } : { kind });
+    },
+  });
+  return {
+    onMessage(message) {
+      if (message.kind !== "call") return;
+      const isOpen = Number(message.method === "open");
+      opens += isOpen;
+      void link.call(message.method as DriverCall[0], message.args).then((response) => {
+        if (message.id !== NO_RESPONSE) post({ kind: "response", id: message.id, ...response });
+        // A failed start rejects the open and ends the connection in one turn, in either order.
+        if (isOpen) systemTimers.soon(() => (opens -= 1));
+      });
+    },
+  };
+}
+
+/** Connects to the node that runs, and otherwise starts one if this thread may. */
+class NodeFinder {
+  readonly #role: DriversRole;
+  readonly #post: Post;
+  readonly #hello: Hello;
+  /** False once a start has failed, or the node has belonged to `run`. */
+  #mayStart: boolean;
+  #obstacle: string | undefined;
+  #isEnding = false;
+
+  constructor(role: DriversRole, post: Post) {
+    const { isMainThread, launch } = role;
+    this.#role = role;
+    this.#post = post;
+    this.#mayStart = role.host !== undefined;
+    const file = fileForms(role);
+    this.#hello = { version: LINK_VERSION, pid: process.pid, isMainThread, launch, file };
+  }
+
+  async connect(events: ConnectionEvents): Promise<NodeConnection | undefined> {
+    const file = localSocket(this.#role);
+    const socket = await connectLocal(file).catch((error: unknown) => {
+      if (codeOf(error) === "EACCES")
+        throw invalid(`this user may not open ${file}: run the program as the node's user`);
+      if (!NO_LISTENER.includes(codeOf(error) ?? "")) this.#obstacle = messageOf(error);
+    });
+    const connection = socket ? await this.#greet(socket, events) : undefined;
+    if (connection !== undefined) return connection;
+    // A launch cannot outlive its node, which was listening before the command started.
+    this.onDisconnected();
+    return socket || !this.#mayStart ? undefined : this.#start(events);
+  }
+
+  /** Ends a process whose launch has ended, because it would keep the port of its successor. */
+  onDisconnected(): void {
+    if (this.#role.launch === undefined || this.#isEnding) return;
+    this.#isEnding = true;
+    process.kill(process.pid, "SIGTERM");
+    systemTimers.after(DRIVER_LIMITS.orphanExitMs, () => process.kill(process.pid, "SIGKILL"));
+  }
+
+  absence(): ReplicationError {
+    const cause = this.#obstacle ?? `no node runs in ${this.#role.dataDir}`;
+    const hint = this.#mayStart ? undefined : "start it with nornic-replication run";
+    return new ReplicationError("CLOSED", `the call was not run: ${cause}`, { hint });
+  }
+
+  async #greet(
+    socket: Parameters<typeof connectToNode>[0],
+    events: ConnectionEvents,
+  ): Promise<NodeConnection | undefined> {
+    try {
+      const connection = await connectToNode(socket, this.#hello, events);
+      if (connection?.isSupervised) this.#mayStart = false;
+      return connection;
+    } catch (error) {
+      this.#mayStart = false;
+      this.onDisconnected();
+      throw error;
+    }
+  }
+
+  async #start(events: ConnectionEvents): Promise<NodeConnection | undefined> {
+    const { host, isMainThread, file } = this.#role;
+    if (host === undefined || !isMainThread) {
+      if (requestNodeFromMainThread()) return undefined;
+      throw invalid(
+        `no node serves ${file}, and a worker thread cannot start one: use the preload, or open the file in the main thread first`,
+      );
+    }
+    const onLost = (refusal?: unknown): void => {
+      this.#mayStart = false;
+      events.onLost(refusal);
+    };
+    try {
+      const { hostInThread } = await import("./host-in-thread.js");
+      return await hostInThread(host, this.#hello, this.#post, { ...events, onLost });
+    } catch (error) {
+      this.#obstacle = messageOf(error);
+      // Another process is starting or stopping the node.
+      if (codeOf(error) === "ELOCKED") return undefined;
+      this.#mayStart = false;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import { noMetrics } from "../../../runtime/index.js";
+import { systemTimers } from "../../../runtime/node/time.js";
+import { relayFunctions } from "../../../sqlite/remote/function-relay.js";
+import { NodeServer } from "../../../sqlite/remote/node-server.js";
+import { toFailure } from "../../../sqlite/remote/protocol.js";
+import { MetricBatcher, observedMetrics } from "../../forwarding-metrics.js";
+import { openInThisThread } from "../node/open-in-this-thread.js";
+import { threadLogger } from "./thread-logger.js";
+import { type HandleRole, type Post, type RunningRole, unpackConfig } from "./thread-messages.js";
+
+/** In the node's thread: starts the node of `openSqlite`, and runs the calls of its handle. */
+export function serveHandle(role: HandleRole, post: Post): RunningRole {
+  const batcher = new MetricBatcher(systemTimers, (updates) => post({ kind: "metrics", updates }));
+  // The node needs only the names. Calls go through the relay.
+  const transactions = Object.fromEntries(role.functionNames.map((name) => [name, () => {}]));
+  let server: NodeServer | undefined;
+  openInThisThread(
+    unpackConfig(role.config),
+    { ...role.definition, transactions },
+    {
+      logger: threadLogger(post),
+      limits: role.limits,
+      metrics: role.forwardsMetrics
+        ? observedMetrics(noMetrics, (update) => batcher.add(update))
+        : undefined,
+      relayFunctions: (writer) => relayFunctions(writer, role.functionPort, systemTimers),
+      onCreated(node, { feed }) {
+        server = new NodeServer(node, post);
+        node.shareFile(() => post({ kind: "recall" }));
+        feed.listeners.add(() => server?.publishStatus());
+      },
+      onStopped: () => post({ kind: "stopped" }),
+    },
+  ).then(
+    () => {
+      server?.onStarted();
+      post({ kind: "opened" });
+    },
+    (error: unknown) => post({ kind: "opened", ...toFailure(error) }),
+  );
+  return {
+    onMessage: (message) =>
+      message.kind === "exit" ? batcher.flush() : server?.onMessage(message),
+  };
+}

@@ -1,0 +1,11 @@
+import type { Logger } from "../../../runtime/index.js";
+import { forwardingLogger } from "../../forwarding-logger.js";
+import type { Post } from "./thread-messages.js";
+
+/** Sends the lines on the channel that the application's thread also reads while it is blocked. */
+export function threadLogger(post: Post): Logger {
+  return forwardingLogger((line) => {
+    if (line.kind === "log")
+      post({ kind: "log", line: [line.level, line.event, line.message, line.fields] });
+  });
+}
