@@ -1,0 +1,96 @@
+/** An application under `run`, with the data and the members of a release. */
+
+import { cpSync } from "node:fs";
+import path from "node:path";
+import Database from "better-sqlite3";
+import { describe, expect, it } from "vitest";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
+import { LAUNCHER, NORNICCTL } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { buildReleased } from "../harness/released.js";
+import {
+  PREVIOUS_RELEASE,
+  releasedJson,
+  releasesFrom,
+  unpackReleased,
+} from "../harness/released-files.js";
+import { checkLedger, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
+import { scratchDirectory } from "../support/sqlite/cluster.js";
+
+const QUERIES = [
+  "SELECT * FROM notes ORDER BY id",
+  "SELECT sql FROM sqlite_schema WHERE name = 'notes'",
+];
+const READER = `const db = require("better-sqlite3")("app.db");
+  console.log(JSON.stringify(${JSON.stringify(QUERIES)}.map((sql) => db.prepare(sql).all())));`;
+
+async function nornicctl(machine: Machine, ...args: string[]): Promise<string> {
+  const program = machine.node([NORNICCTL, ...args]);
+  expect(await program.exited, program.err).toBe(0);
+  return program.lines.join("\n");
+}
+
+describe.each(releasesFrom("d287e9c5"))("the data of `run` of %s opens intact", (release) => {
+  const expected = releasedJson(release, "run");
+
+  async function expectExport(machine: Machine): Promise<void> {
+    await nornicctl(machine, "sqlite", "export", "copy.db");
+    const copy = new Database(machine.at("copy.db"));
+    const rows = QUERIES.map((sql) => copy.prepare(sql).all());
+    copy.close();
+    expect(rows).toEqual(expected);
+  }
+
+  async function expectUnderRun(machine: Machine): Promise<void> {
+    const run = machine.run(["node", "-e", READER]);
+    expect(await run.exited, run.err).toBe(0);
+    expect(run.lines.map((line) => JSON.parse(line))).toEqual([expected]);
+  }
+
+  it("in a killed member's directory, at another path than its guard file names", async () => {
+    const machine = new Machine();
+    unpackReleased(release, "run", machine.directory);
+    // The export must not depend on a start of this version.
+    const unstarted = new Machine();
+    for (const name of ["app.db", "app.db.original", "app.db.nornic"])
+      cpSync(machine.at(name), unstarted.at(name), { recursive: true });
+    await expectUnderRun(machine);
+    await expectExport(unstarted);
+  });
+
+  it("after a restore that replays an import, a schema edit and local times", async () => {
+    const machine = new Machine();
+    const backup = unpackReleased(release, "run-backup", scratchDirectory());
+    await nornicctl(machine, "restore", "--from", `file://${backup}`);
+    await expectUnderRun(machine);
+    await expectExport(machine);
+  });
+});
+
+it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
+  ...requires("history"),
+  timeout: 240_000,
+}, async () => {
+  const released = path.join(await buildReleased(PREVIOUS_RELEASE), "../../testing/main.js");
+  const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
+  const start = (machine: Machine, program: string) =>
+    machine.runs.push(machine.node([program, "run", "--", ...LEDGER]));
+  const replace = async (machine: Machine, program: string) => {
+    expect(await machine.current.signal("SIGTERM"), machine.current.err).toBe(0);
+    start(machine, program);
+    await machine.current.prints("[application_standby]");
+    await nornicctl(machine, "wait");
+  };
+
+  for (const machine of machines) start(machine, released);
+  const leader = await nextWriter(machines);
+  const followers = machines.filter((machine) => machine !== leader);
+  for (const machine of [...followers, leader]) await replace(machine, LAUNCHER);
+
+  // The leader is again last, so the application moves to a member on the other version.
+  const upgraded = await nextWriter(machines);
+  for (const machine of machines) if (machine !== upgraded) await replace(machine, released);
+  await replace(upgraded, released);
+  await nextWriter(machines);
+  await checkLedger(machines, upgraded);
+});
