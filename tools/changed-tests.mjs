@@ -29,6 +29,8 @@ export const LIBRARY = [
   ...under("test", "contract/ compat/formats/ simulation/ guarantees/"),
 ];
 const SQLITE = ["sqlite", "hrana", "test/compat/", "test/integration/library/"];
+/** An application under `run` or the preload. It loads the whole library, and the programs. */
+const APPLICATION = ["sqlite/run", "sqlite/preload"];
 const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")];
 /** Every test runs through these, or on their output. */
 const SHARED = [
@@ -54,16 +56,22 @@ export const AREAS = [
   ["pkg/hrana/", ["sqlite", "hrana"]],
   ["pkg/sqlite/", SQLITE],
   ["pkg/wiring/sqlite/", SQLITE],
-  ["pkg/supervisor/", ["supervisor", "sqlite/run"]],
-  ["cmd/run/", ["sqlite/run"]],
-  ["pkg/backup/", ["backup/", "test/guarantees/", "test/compat/released-"]],
+  ["pkg/supervisor/", ["supervisor", ...APPLICATION]],
+  ["cmd/run/", APPLICATION],
+  ["pkg/backup/", ["backup/", "test/guarantees/", "test/compat/released-", ...APPLICATION]],
   // These have few tests that run without a process.
-  ["pkg/wiring/", [...LIBRARY, "test/integration/library/"]],
-  ["pkg/admin/", [...LIBRARY, "test/integration/library/"]],
-  ["pkg/api/", ["pkg/api/", "/library/", "test/compat/released-", "test/types/", ...PACKAGE]],
-  ...LIBRARY_FOLDERS.map((folder) => [folder, LIBRARY]),
-  ["cmd/testing/", ["cmd/testing/", "published-simulator", "test/integration/library/"]],
-  ["cmd/", PROGRAMS],
+  ["pkg/wiring/", [...LIBRARY, ...APPLICATION, "test/integration/library/"]],
+  ["pkg/admin/", [...LIBRARY, ...APPLICATION, "test/integration/library/"]],
+  [
+    "pkg/api/",
+    ["pkg/api/", "/library/", "test/compat/released-", "test/types/", ...PACKAGE, ...APPLICATION],
+  ],
+  ...LIBRARY_FOLDERS.map((folder) => [folder, [...LIBRARY, ...APPLICATION]]),
+  [
+    "cmd/testing/",
+    ["cmd/testing/", "published-simulator", "test/integration/library/", ...APPLICATION],
+  ],
+  ["cmd/", [...PROGRAMS, ...APPLICATION]],
   ["test/bench/", ["test/support/deployment-", "benchmark-docs"]],
   ["test/compat/released/", ["test/compat/"]],
   ["test/scenario/", ["test/scenario/"]],

@@ -68,6 +68,20 @@ describe("a change", () => {
     },
   );
 
+  it.each([
+    ...LIBRARY.filter((folder) => folder.startsWith("pkg/")).map((folder) => `${folder}any.ts`),
+    "pkg/runtime/node/process-group.ts",
+    "pkg/supervisor/status.ts",
+    "pkg/api/register.ts",
+    "cmd/run/instance.ts",
+    "cmd/testing/main.ts",
+    "cmd/nornic-replication/main.ts",
+    "cmd/exit-codes.ts",
+  ])("of %s selects the tests of `run` and of the preload", (file) => {
+    const tests = ["run", "preload"].map((name) => `test/integration/sqlite/${name}.test.ts`);
+    expect(selectedBy(file)).toEqual(expect.arrayContaining(tests));
+  });
+
   it.each(["test/harness/nornicd.ts", "tools/bundle.mjs", "package.json"])(
     "of %s selects every test",
     (file) => expect(filtersFor(["docs/tutorial.md", file], ROOT)).toBeUndefined(),
