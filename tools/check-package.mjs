@@ -8,13 +8,18 @@ import { formatMessage } from "publint/utils";
 import { staleApiPages } from "./api-pages.mjs";
 import { brokenLinks } from "./broken-links.mjs";
 import { exampleErrors } from "./manual-examples.mjs";
-import { npmCommand } from "./programs.mjs";
+import { npmCommand, run } from "./programs.mjs";
 import { tryPackedConsole } from "./try-console.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
-const manifest = JSON.parse(readFileSync(path.join(root, "package.json"), "utf8"));
+const read = (file) => readFileSync(path.join(root, file), "utf8");
+const manifestText = read("package.json");
+const manifest = JSON.parse(manifestText);
 const problems = [];
 const UNPACKED_BYTES_MAX = 16_000_000;
+
+run(...npmCommand(["run", "prepack"]), { cwd: root });
+if (read("package.json") !== manifestText) problems.push("prepack has changed package.json");
 
 const packed = spawnSync(...npmCommand(["pack", "--dry-run", "--json", "--ignore-scripts"]), {
   cwd: root,
@@ -32,7 +37,6 @@ for (const file of files) {
   if (!expected.test(file) || /\.test\./.test(file)) problems.push(`stray file: ${file}`);
 }
 
-const read = (file) => readFileSync(path.join(root, file), "utf8");
 problems.push(...brokenLinks(files, read), ...exampleErrors(root, files, read));
 
 if (!read("dist/types/pkg/storage/sqlite/better-sqlite3.d.cts").includes("Copyright (c)"))

@@ -56,17 +56,18 @@ it.each([
   },
 );
 
-it("packs a manifest without `prepare`, and then restores it, also after an interruption", async () => {
-  const text = readFileSync(path.join(ROOT, "package.json"), "utf8");
-  const read = () => readFileSync(path.join(folder, "package.json"), "utf8");
-  const { removePrepareScript, restoreManifest } = await tool("packed-manifest");
-  write({ "package.json": text, "dist/built": "" });
-  removePrepareScript(folder);
-  removePrepareScript(folder);
-  const { prepare: _, ...scripts } = manifest.scripts;
-  expect(JSON.parse(read())).toEqual({ ...manifest, scripts });
-  restoreManifest(folder);
-  expect(read()).toBe(text);
+it("`npm pack` leaves nothing to a later hook, which npm would skip after a failure", () => {
+  expect(manifest.scripts).not.toHaveProperty("postpack");
+});
+
+it("lint checks the types of everything that `npm run bench` compiles", () => {
+  const read = (file: string) => JSON.parse(readFileSync(path.join(ROOT, file), "utf8"));
+  const { include, exclude } = read("tsconfig.bench.json");
+  expect(include).toContain("test/bench");
+  expect(read("tsconfig.json")).toMatchObject({
+    include: expect.arrayContaining(include),
+    exclude,
+  });
 });
 
 it.each([

@@ -16,7 +16,6 @@ import { check } from "./check.mjs";
 import { CHECK_STEPS, laneOf, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
 import { copiedTypesWithNotice } from "./licenses.mjs";
-import { removePrepareScript, restoreManifest } from "./packed-manifest.mjs";
 import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
 import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
@@ -151,11 +150,7 @@ const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lan
 /** Tools that use the launcher are imported on demand, because it exists only after the build. */
 const COMMANDS = {
   build: async () => {},
-  pack: async () => {
-    buildTypes();
-    removePrepareScript(root);
-  },
-  packed: async () => restoreManifest(root),
+  pack: async () => buildTypes(),
   prepare: async () => {
     if (isGitInstall) buildTypes();
   },
@@ -191,7 +186,6 @@ const COMMANDS = {
     analyze("knip", []);
   },
   package: async (args) => {
-    buildTypes();
     run(process.execPath, [at("tools/check-package.mjs")]);
     if (args.length === 0) return;
     const { tryPackage } = await import("./try-package.mjs");
@@ -265,8 +259,8 @@ if (name === "prepare") {
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
   await build();
-} else if (!["release-check", "times", "packed"].includes(name)) {
-  // The release check installs and builds a copy instead, and the others need no build.
+} else if (!["release-check", "times"].includes(name)) {
+  // The release check installs and builds a copy instead, and `times` needs no build.
   install();
   installSqlite();
   await build();
