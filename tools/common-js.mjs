@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { build } from "esbuild";
 
-const FORWARDED = ["index", "storage", "sqlite", "contract", "register"];
+const FORWARDED = ["index", "storage", "sqlite", "contract"];
 /** `require` returns the default export of these, as it does for the packages that they replace. */
 const DRIVERS = ["better-sqlite3", "sqlite3"];
 
@@ -21,6 +21,23 @@ const forwarderOf = (
   member = "",
 ) => `const { isSandbox, load } = require("./node-loader.cjs");
 module.exports = isSandbox ? load("./${name}.js")${member} : require("./${name}.js")${member};
+`;
+
+/**
+ * `NODE_OPTIONS` also reaches tools on a Node.js whose `require` cannot load an ES module. They must
+ * start, but cannot be served, so they get no SQLite driver. It also reaches the thread of the loader
+ * hooks, which has no parent port, before the hook with which Yarn resolves this package's modules.
+ */
+const REGISTER = `const { isMainThread, parentPort } = require("node:worker_threads");
+if (!isMainThread && parentPort === null) {
+} else if (process.features.require_module || require("./node-loader.cjs").isSandbox) {
+${forwarderOf("register")}} else {
+  const { dlopen } = process;
+  process.dlopen = (module, file, ...flags) => {
+    if (!/sqlite/i.test(file.split("node_modules").pop())) return dlopen.call(process, module, file, ...flags);
+    throw new Error("nornic-replication cannot replace the SQLite driver, because require() cannot load ES modules in this Node.js (" + process.version + "): use 20.19, or 22.12 or later, without --no-experimental-require-module");
+  };
+}
 `;
 
 const SIMULATOR = `const { loadAsync } = require("./node-loader.cjs");
@@ -40,6 +57,7 @@ const forwardSimulator = {
  */
 export function buildCommonJs(dist, root) {
   writeFileSync(path.join(dist, "lib/node-loader.cjs"), LOADER);
+  writeFileSync(path.join(dist, "lib/register.cjs"), REGISTER);
   for (const name of FORWARDED)
     writeFileSync(path.join(dist, `lib/${name}.cjs`), forwarderOf(name));
   for (const name of DRIVERS)

@@ -1,4 +1,5 @@
 import { type ProcessExit, ProcessGroup } from "../../pkg/runtime/node/process-group.js";
+import { withPreload } from "./preload-option.js";
 
 /** Starts the command with the preload, which every Node.js process below it inherits. */
 export function startCommand(
@@ -6,9 +7,7 @@ export function startCommand(
   variables: Readonly<Record<string, string>>,
 ): ProcessGroup {
   const env = { ...process.env, ...variables };
-  const preload = `--import ${new URL("./register.js", import.meta.url)}`;
-  const NODE_OPTIONS = `${preload} ${env.NODE_OPTIONS ?? ""}`.trim();
-  return new ProcessGroup(command, { ...env, NODE_OPTIONS });
+  return new ProcessGroup(command, { ...env, NODE_OPTIONS: withPreload(env.NODE_OPTIONS) });
 }
 
 /** Continues a sentence whose subject is the command. */

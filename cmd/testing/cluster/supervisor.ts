@@ -2,6 +2,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "nod
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../pkg/base/message-of.js";
+import { withPreload } from "../../run/preload-option.js";
 import { type Environment, LocalCluster, loopback } from "../launcher/index.js";
 import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.js";
 import type { Controlled } from "./control.js";
@@ -22,10 +23,9 @@ interface Run {
 }
 
 /** Adds `nornic-replication/register` if the program has a SQLite file to replicate. */
-function withPreload(environment: Environment): Environment {
+function preloaded(environment: Environment): Environment {
   if (!process.env.NORNICDB_SQLITE_FILE) return environment;
-  const preload = new URL("./register.js", import.meta.url);
-  return { ...environment, NODE_OPTIONS: `${environment.NODE_OPTIONS} --import ${preload}` };
+  return { ...environment, NODE_OPTIONS: withPreload(environment.NODE_OPTIONS) };
 }
 
 /** Owns the processes of a plan. It never restarts one by itself. */
@@ -124,7 +124,7 @@ export class Supervisor implements Controlled {
     const ofLinks = this.#links.environmentOf(id);
     const environment = {
       ...this.#cluster.environmentOf(id),
-      ...(this.#plan.isSupervised ? ofLinks : withPreload(ofLinks)),
+      ...(this.#plan.isSupervised ? ofLinks : preloaded(ofLinks)),
       NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
       NORNIC_TRIAL: "1",
     };

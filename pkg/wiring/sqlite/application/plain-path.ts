@@ -10,15 +10,19 @@ import { loadApplicationSettings } from "../../settings/application-settings.js"
 import { fromStartDirectory, START_DIRECTORY } from "../start-directory.js";
 import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
 
-/** Called with each name that a real driver opens. */
-export function refuseIfReplicated(filename: string): void {
+/**
+ * Called with each name that a real driver opens.
+ * @param fork - the driver's package, if the preload does not replace it
+ */
+export function refuseIfReplicated(filename: string, fork?: string): void {
   const opened = pathOf(filename);
   const file = opened === undefined ? undefined : replicatedFile();
   if (opened === undefined || file === undefined || !isSamePath(opened, file)) return;
-  throw new SqliteError(
-    "SQLITE_CANTOPEN",
-    `${file} is replicated, but this copy of the driver was loaded past the preload, by a loader or from a bundle: compile the application first, mark the driver as external, or import nornic-replication/better-sqlite3 or nornic-replication/sqlite3`,
-  );
+  const cause =
+    fork === undefined
+      ? "this copy of the driver was loaded past the preload, by a loader or from a bundle: compile the application first, mark the driver as external, or import nornic-replication/better-sqlite3 or nornic-replication/sqlite3"
+      : `the driver ${fork} is not supported: open this file with better-sqlite3 or sqlite3`;
+  throw new SqliteError("SQLITE_CANTOPEN", `${file} is replicated, but ${cause}`);
 }
 
 /** Creates an empty file if the replica has tables. The node replaces it with the guard file. */

@@ -7,6 +7,7 @@ import {
   beforeProcessExit,
   writeStandardError,
 } from "../../../runtime/node/host-process.js";
+import { checkSqliteBinary } from "../../../runtime/node/sqlite.js";
 import { withHint } from "../../../sqlite/drivers/errors.js";
 import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.js";
 import type { DriverNode } from "../../../sqlite/drivers/node.js";
@@ -38,6 +39,8 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
     return undefined;
   }
   recordReplicatedOpen();
+  // The application's Node.js need not be the one that this package was installed for.
+  checkSqliteBinary();
   started ??= start(file);
   return started.node;
 }

@@ -1,10 +1,7 @@
 import Module, { createRequire } from "node:module";
 import { isOwnThread } from "../../../../runtime/node/threads.js";
+import { driverOf } from "./driver-packages.js";
 import type * as Substitutes from "./substitutes.js";
-
-/** The entry points of both packages, including forks in a scope and per-platform entry points. */
-const BETTER_SQLITE3 = /[\\/]better-sqlite3[\\/]lib[\\/](index|(linux|darwin|win32)\w*-\w+)\.js$/;
-const SQLITE3 = /[\\/]sqlite3[\\/]lib[\\/]sqlite3\.js$/;
 
 const load = createRequire(import.meta.url);
 
@@ -17,10 +14,11 @@ export const substitutes = (): typeof Substitutes => load("./driver-substitutes.
  */
 export function substituteDrivers(): void {
   const substitute = (module: Module): void => {
-    if (BETTER_SQLITE3.test(module.filename))
+    // A module that a program compiles from a string need not have a file name.
+    const driver = driverOf(module.filename ?? "");
+    if (driver === "better-sqlite3")
       module.exports = substitutes().forBetterSqlite3(module.exports);
-    else if (SQLITE3.test(module.filename))
-      module.exports = substitutes().forSqlite3(module.exports);
+    else if (driver === "sqlite3") module.exports = substitutes().forSqlite3(module.exports);
   };
   const prototype = Module.prototype as Module & { _compile(...args: unknown[]): unknown };
   const original = prototype._compile;

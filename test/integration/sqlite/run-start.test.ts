@@ -1,0 +1,86 @@
+/** `run` starts what plain Node.js starts. */
+
+import { cpSync, realpathSync } from "node:fs";
+import { createRequire } from "node:module";
+import path from "node:path";
+import { expect, it } from "vitest";
+import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
+import { Machine } from "../../harness/supervised.js";
+
+const count = (driver = "better-sqlite3") => `{
+  const db = require("${driver}")("app.db");
+  db.exec("CREATE TABLE IF NOT EXISTS t (v); INSERT INTO t VALUES (1)");
+  console.log("rows", db.prepare("SELECT count(*) FROM t").pluck().get());
+}`;
+
+/** A member whose database has one row, and a function that runs a command beside it. */
+async function member(files = {}) {
+  const machine = new Machine(
+    {},
+    { ...files, "app.cjs": `${count()} setInterval(() => {}, 1000)` },
+  );
+  await machine.run(["node", "app.cjs"]).prints("rows 1");
+  const once = async (args: string[], settings = {}) => {
+    const program = machine.node([LAUNCHER, "run", "--once", "--", "node", ...args], settings);
+    return { exit: await program.exited, out: program.lines.join("\n"), err: program.err };
+  };
+  return { machine, once };
+}
+
+it("serves an entry point that a require hook compiles, a worker from a string, and other preloads", async () => {
+  const { once } = await member({
+    "hook.cjs": `require.extensions[".ts"] = (module, file) =>
+      module._compile(require("fs").readFileSync(file, "utf8").replace("enum E {}", ""), file);`,
+    "app.ts": `enum E {} ${count()}`,
+    "worker.cjs": `new (require("worker_threads").Worker)(${JSON.stringify(count())}, { eval: true });`,
+    "seed.cjs": `if (!require.main && !process.argv.includes("--once")) ${count()}`,
+    "loader.mjs": `if (!/native code/.test(process.dlopen)) throw new Error("preloaded");`,
+    "a b/.pnp.cjs": `if (require("worker_threads").isMainThread)
+      console.log("resolver first:", !process.env.NORNIC_START_DIR)`,
+  });
+  const served = (out: string) => ({ exit: 0, out, err: "" });
+  expect(await once(["-r", "./hook.cjs", "app.ts"])).toEqual(served("rows 2"));
+  expect(await once(["worker.cjs"])).toEqual(served("rows 3"));
+  const NODE_OPTIONS = `--require "./a b/.pnp.cjs" --require ./seed.cjs`;
+  expect(await once(["-e", "0"], { NODE_OPTIONS })).toEqual(
+    served("resolver first: true\nresolver first: true\nrows 4"),
+  );
+  const loader = ["--no-warnings", "--loader", "./loader.mjs", "worker.cjs"];
+  expect(await once(loader)).toEqual(served("rows 5"));
+
+  const old = ["--no-experimental-require-module", "-e"];
+  expect(await once([...old, "console.log('started')"])).toEqual(served("started"));
+  expect((await once([...old, count()])).err).toContain("cannot replace the SQLite driver");
+});
+
+it("recognizes a driver by the name of its package, and names a fork that it cannot replace", async () => {
+  const { machine, once } = await member();
+  const source = realpathSync(path.join(ROOT, "node_modules/better-sqlite3"));
+  const filter = (file: string) => !/^(deps|src)|obj|\.a$/.test(path.relative(source, file));
+  const install = (directory: string, name: string) => {
+    cpSync(source, machine.at(`node_modules/${directory}`), { recursive: true, filter });
+    machine.write(`node_modules/${directory}/package.json`, JSON.stringify({ name, main: "lib" }));
+  };
+  const settings = { NODE_PATH: path.join(ROOT, "node_modules") };
+  install("better-sqlite3-90e2652d1716b047", "better-sqlite3");
+  install("alias", "@scope/better-sqlite3");
+  install("fork", "better-sqlite3-multiple-ciphers");
+  const open = (driver: string) => once(["-e", count(driver)], settings);
+  expect(await open("better-sqlite3-90e2652d1716b047")).toMatchObject({ exit: 0, out: "rows 2" });
+  expect(await open("alias")).toMatchObject({ exit: 0, out: "rows 3" });
+  expect((await open("fork")).err).toMatch(/better-sqlite3-multiple-ciphers is not supported/);
+});
+
+it("names the remedy if the command's Node.js cannot load this package's better-sqlite3", async () => {
+  const manifest = createRequire(LAUNCHER).resolve("better-sqlite3/package.json");
+  // Version 13 ends Node.js 20 with a segmentation fault when its addon loads.
+  const { once } = await member({
+    "mismatch.cjs": `Object.defineProperty(process.versions, "node", { value: "20.19.0" });
+      require(${JSON.stringify(manifest)}).version = "13.2.0";
+      process.dlopen = () => process.kill(process.pid, "SIGKILL");`,
+  });
+  expect(await once(["-r", "./mismatch.cjs", "-e", count()])).toMatchObject({
+    exit: 1,
+    err: expect.stringContaining("13.2.0 needs Node.js 22 or later"),
+  });
+});
