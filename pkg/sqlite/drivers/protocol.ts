@@ -101,8 +101,8 @@ export interface DriverCalls {
   pipe(target: PipeTarget): Promise<string | undefined>;
   /** The client's process has listened on a port. */
   listening(): Promise<void>;
-  /** The response to a probe. */
-  alive(): Promise<void>;
+  /** The response to a probe. @param isReading - the link responds, because a read blocks its thread */
+  alive(isReading?: true): Promise<void>;
   stop(): Promise<void>;
 }
 

@@ -9,6 +9,7 @@ export interface ReplicaFileDeps {
   readonly clock: Clock;
   /** Opens the view of a node in another process. */
   readonly openStatus?: () => NodeView;
+  readonly isReading?: Uint8Array;
 }
 
 /**
@@ -32,7 +33,7 @@ export class ReplicaFile extends LocalReads {
   #sharedUntilMs = 0;
 
   constructor(deps: ReplicaFileDeps) {
-    super();
+    super(deps.isReading);
     this.#deps = deps;
     this.path = deps.path;
   }

@@ -38,12 +38,18 @@ export function memoryView(memory: NonNullable<ReadPass["memory"]>): NodeView {
 export class LocalReads {
   /** Each closes one connection to the file, and removes itself. */
   readonly connections = new Set<() => void>();
+  readonly #isReading: Uint8Array;
   #view: NodeView | undefined;
   /** The permit under which the connections were opened. */
   #permit = 0n;
   /** Reads nest if a function of the application uses another handle. */
   #depth = 0;
   #pending: "nothing" | "recall" | "disconnect" = "nothing";
+
+  /** @param isReading - its one byte shows another thread whether a read runs */
+  constructor(isReading: Uint8Array = new Uint8Array(1)) {
+    this.#isReading = isReading;
+  }
 
   /** The next barrier must ask for what `accept` needs to create the view. */
   get needsView(): boolean {
@@ -78,6 +84,7 @@ export class LocalReads {
       if (permit === undefined) return false;
       if (permit !== this.#permit) this.#closeConnections();
       this.#permit = permit;
+      this.#isReading[0] = 1;
     }
     this.#depth += 1;
     return true;
@@ -91,6 +98,7 @@ export class LocalReads {
   leave(): void {
     this.#depth -= 1;
     if (this.#depth > 0) return;
+    this.#isReading[0] = 0;
     if (this.#pending === "nothing") this.#view?.release(this.#permit);
     else this.recall();
   }

@@ -1,6 +1,7 @@
 import { once } from "../../../base/index.js";
 import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import { invalid } from "../../errors.js";
+import { SQLITE_LIMITS } from "../../limits.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
 import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
@@ -24,6 +25,8 @@ export interface ClientInfo {
   readonly isListening: boolean;
   /** How long its event loop has not responded. A wait for the node does not count. */
   readonly blockedMs: number;
+  /** At the last probe, it was in a call or a transaction, or blocked by a series of statements. */
+  readonly usesDatabase: boolean;
 }
 
 /** The way to a client's thread. */
@@ -61,6 +64,11 @@ interface Entry extends Client {
   /** The calls that run, and whether one has started since the last probe. */
   calls: number;
   hasNewCall: boolean;
+  /** Since the last probe, it has sent a statement, or was found reading the replica itself. */
+  hasUsedDatabase: boolean;
+  /** The time for which it has run no statement. */
+  idleMs: number;
+  usesDatabase: boolean;
 }
 
 /** The threads and processes that use the node's drivers. */
@@ -69,8 +77,8 @@ export class LocalClients {
   readonly #entries = new Set<Entry>();
   readonly #launches = new Map<string, { launch: Launch; write: ServerDeps["write"] }>();
   #cancelProbes: Cancel | undefined;
-  /** The writer's statement at the last probe. */
-  #lastRunning: number | undefined;
+  /** The writer's statement counter at the last probe. */
+  #lastCount = 0;
 
   constructor(deps: ClientsDeps) {
     this.#deps = deps;
@@ -107,6 +115,9 @@ export class LocalClients {
       missedProbes: 0,
       calls: 0,
       hasNewCall: false,
+      hasUsedDatabase: false,
+      idleMs: 0,
+      usesDatabase: false,
       call: (method, args) => respond(entry, method, args),
       close: once(() => {
         for (const pipe of entry.pipes?.values() ?? []) pipe?.close();
@@ -122,10 +133,11 @@ export class LocalClients {
   list(): ClientInfo[] {
     return [...this.#entries]
       .filter(({ hello }) => hello.isMainThread)
-      .map(({ hello, isListening, missedProbes }) => ({
+      .map(({ hello, isListening, missedProbes, usesDatabase }) => ({
         pid: hello.pid,
         launch: this.#launches.get(hello.launch ?? "")?.launch,
         isListening,
+        usesDatabase,
         blockedMs: Math.max(missedProbes - 1, 0) * DRIVER_LIMITS.probeMs,
       }));
   }
@@ -151,14 +163,16 @@ export class LocalClients {
   /** Counted in timer intervals, so that a pause of this thread does not look like a blocked client. */
   #scheduleProbes(): void {
     this.#cancelProbes = this.#deps.timers.after(DRIVER_LIMITS.probeMs, () => {
-      const { running } = this.#deps.localWriter.statements;
-      const hasLongStatement = running !== undefined && running === this.#lastRunning;
-      this.#lastRunning = running;
+      const { running, value } = this.#deps.localWriter.statements;
+      const hasLongStatement = running === this.#lastCount;
+      const isWriterActive = hasLongStatement || value !== this.#lastCount;
+      this.#lastCount = value;
       for (const entry of this.#entries) {
         if (!entry.hello.isMainThread) continue;
         const hasLongCall = entry.calls > 0 && !entry.hasNewCall;
         const waitsForNode = hasLongCall || (hasLongStatement && entry.server.isDirect);
         entry.hasNewCall = false;
+        sampleUse(entry, isWriterActive);
         if (entry.missedProbes === 0) entry.peer.notify("probe");
         if (entry.missedProbes === 0 || !waitsForNode) entry.missedProbes += 1;
       }
@@ -167,9 +181,24 @@ export class LocalClients {
   }
 }
 
+/** The timer of a thread that responds does not count, unless the probe finds it in its call. */
+function sampleUse(entry: Entry, isWriterActive: boolean): void {
+  const { server, calls, missedProbes } = entry;
+  const { transactions } = server;
+  const isActive = calls > 0 || entry.hasUsedDatabase || (isWriterActive && server.isDirect);
+  entry.hasUsedDatabase = false;
+  entry.idleMs = isActive ? 0 : entry.idleMs + DRIVER_LIMITS.probeMs;
+  // The leader has ended an idle transaction, which its session learns only at the next statement.
+  const isLocked = transactions.includes("locked") && entry.idleMs <= SQLITE_LIMITS.idleMs;
+  entry.usesDatabase =
+    calls > 0 || isLocked || transactions.includes("deferred") || (missedProbes > 0 && isActive);
+}
+
 async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Response> {
   const { server } = entry;
-  if (method === "alive") entry.missedProbes = 0;
+  const isReading = method === "alive" && args[0] === true;
+  if (method === "alive" && !isReading) entry.missedProbes = 0;
+  if (isReading || method === "execute" || method === "executeAs") entry.hasUsedDatabase = true;
   if (method === "listening") entry.isListening = true;
   if (method === "alive" || method === "listening" || method === "stop") return {};
   entry.calls += 1;

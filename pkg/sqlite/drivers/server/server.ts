@@ -9,6 +9,7 @@ import type {
   HandleOptions,
   SavedSession,
   SessionResponse,
+  SessionState,
   StatementRequest,
 } from "../protocol.js";
 import { acrossOutage } from "./outage.js";
@@ -42,6 +43,10 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
   /** Whether the client may be waiting for a statement that it has sent through its pipe. */
   get isDirect(): boolean {
     return [...this.#sessions.values()].some((session) => session.isDirect);
+  }
+
+  get transactions(): SessionState["transaction"][] {
+    return [...this.#sessions.values()].map((session) => session.transaction);
   }
 
   async open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void> {

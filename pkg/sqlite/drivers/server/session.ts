@@ -87,6 +87,10 @@ export class DriverSession implements LockHolder {
     return this.#connection.direct !== undefined;
   }
 
+  get transaction(): SessionState["transaction"] {
+    return this.#state().transaction;
+  }
+
   save(): SavedSession {
     return { connection: this.#connection.save(), transaction: this.#connection.transaction };
   }

@@ -1,6 +1,7 @@
 import { messageOf } from "../../../base/message-of.js";
 import { localSocket } from "../../../data-dir/layout.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import type { Cancel } from "../../../runtime/index.js";
 import { connectLocal } from "../../../runtime/node/local-socket.js";
 import { systemRandom } from "../../../runtime/node/random.js";
 import { codeOf } from "../../../runtime/node/system-error.js";
@@ -27,6 +28,15 @@ const NO_LISTENER = ["ENOENT", "ENOTDIR", "ECONNREFUSED", "ECONNRESET", "EAGAIN"
 export function serveDrivers(role: DriversRole, post: Post): RunningRole {
   const finder = new NodeFinder(role, post);
   let opens = 0;
+  let cancelWatch: Cancel | undefined;
+  /** Until the thread has responded to a probe. The node cannot see the reads that it runs itself. */
+  const watchReads = (): void => {
+    cancelWatch?.();
+    cancelWatch = systemTimers.after(DRIVER_LIMITS.probeMs / 2, () => {
+      if (Atomics.load(role.isReading, 0) === 1) void link.call("alive", [true]);
+      watchReads();
+    });
+  };
   const link = new DriverLink({
     timers: systemTimers,
     clientId: Buffer.from(systemRandom.bytes(9)).toString("base64url"),
@@ -39,6 +49,7 @@ export function serveDrivers(role: DriversRole, post: Post): RunningRole {
       post({ kind: "log", line: ["error", "sqlite_setup_failed", text] });
     },
     notify(kind) {
+      if (kind === "probe") watchReads();
       if (kind === "disconnected") finder.onDisconnected();
       post(kind === "disconnected" ? { kind: "recall", isDisconnected: true } : { kind });
     },
@@ -46,6 +57,7 @@ export function serveDrivers(role: DriversRole, post: Post): RunningRole {
   return {
     onMessage(message) {
       if (message.kind !== "call") return;
+      if (message.method === "alive" || message.method === "stop") cancelWatch?.();
       const isOpen = Number(message.method === "open");
       opens += isOpen;
       void link.call(message.method as DriverCall[0], message.args).then((response) => {

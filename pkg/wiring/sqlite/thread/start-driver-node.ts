@@ -35,7 +35,8 @@ export interface StartedNode {
 export function startDriverNode(options: DriverNodeOptions): StartedNode {
   const { dataDir, file, launch, logger, settings } = options;
   const host = settings && packSettings(settings);
-  const role = { kind: "drivers", dataDir, file, launch, isMainThread, host } as const;
+  const isReading = new Uint8Array(new SharedArrayBuffer(1));
+  const role = { kind: "drivers", dataDir, file, launch, isMainThread, host, isReading } as const;
   // The writer's thread inherits this option, and needs it for its pipes.
   const threadOptions = { ...withoutPreloads(), trackUnmanagedFds: !(host && isMainThread) };
   const { worker, client } = startNodeThread(role, logger, threadOptions);
@@ -46,6 +47,7 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
     path: path.resolve(sqliteFile({ dataDir })),
     pipeDirectory: path.resolve(pipeDirectory({ dataDir })),
     isLaunched: launch !== undefined,
+    isReading,
     clock: systemClock,
     openStatus: () => new StatusView(dataDir),
   });

@@ -27,6 +27,8 @@ export interface DriversRole extends NodeLocation {
   readonly kind: "drivers";
   readonly isMainThread: boolean;
   readonly launch: string | undefined;
+  /** Shared: 1 while the application's thread reads the replica. */
+  readonly isReading: Uint8Array;
   /** With these settings, it starts the node if none runs. */
   readonly host:
     | (PackedNode & Pick<ApplicationSettings, "sharesBarriers" | "warnings">)
