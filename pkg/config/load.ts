@@ -4,9 +4,10 @@ import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { whyNoEffect } from "./no-effect.js";
+import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts } from "./own-entry.js";
 import { ConfigError, type Problem, problemOf } from "./problem.js";
 import { readYaml } from "./read-yaml.js";
-import { advertisedAddress, checkRules } from "./rules.js";
+import { advertisedAddress, checkRules, type Violation } from "./rules.js";
 import {
   environmentName,
   SETTING_NAMES,
@@ -65,7 +66,8 @@ interface Sources {
   readonly warnings: Problem[];
 }
 
-const LOADED_FROM = new WeakMap<Config, LoadOptions>();
+const LOADED_FROM = new WeakMap<Config, LoadOptions & { readonly locate: LocateHosts }>();
+const NOWHERE: LocateHosts = (hosts) => hosts.map(() => ({ addresses: [], isLocal: false }));
 
 /**
  * Loads a configuration again from the same sources, with further overrides.
@@ -76,21 +78,24 @@ export function reloadConfig(
   overrides: LoadOptions["overrides"],
 ): LoadedConfig | undefined {
   const options = LOADED_FROM.get(config);
-  return options && loadConfig({ ...options, overrides: { ...options.overrides, ...overrides } });
+  if (options === undefined) return undefined;
+  const merged = { ...options.overrides, ...overrides };
+  return loadConfig({ ...options, overrides: merged }, options.locate);
 }
 
 /**
  * Merges all sources. Precedence, highest first: option, flag, environment, file, default.
+ * @param locate - finds this machine for `cluster.node_from_peers`
  * @throws ConfigError listing every problem
  */
-export function loadConfig(options: LoadOptions = {}): LoadedConfig {
+export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWHERE): LoadedConfig {
   const sources: Sources = { given: new Map(), problems: [], warnings: [] };
   collectFile(options, sources);
   collectEnvironment(options, sources);
   collectFlags(options, sources);
   collectOverrides(options, sources);
   resolveValueAliases(sources);
-  const { values, origins, invalid } = parseAll(sources);
+  const { values, origins, invalid, violations } = withOwnEntry(parseAll(sources), locate);
   const about = (setting: SettingName, sentence: string): Problem => {
     const raw = sources.given.get(setting);
     return problemOf(raw?.origin.detail ?? environmentName(setting), sentence, {
@@ -98,7 +103,7 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
       allowed: settingOf(setting).kind.allowed,
     });
   };
-  for (const violation of checkRules(values)) {
+  for (const violation of [...violations, ...checkRules(values)]) {
     if (invalid.has(violation.setting)) continue;
     const problem = about(violation.setting, violation.sentence);
     (violation.warning ? sources.warnings : sources.problems).push(problem);
@@ -109,7 +114,8 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
     sources.warnings.push(about(setting, sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
-  if (!advertise && values["cluster.mode"] !== "standalone") {
+  const isEntryUnknown = violations.length > 0;
+  if (!advertise && !isEntryUnknown && values["cluster.mode"] !== "standalone") {
     const sentence =
       "is a wildcard, which peers cannot connect to; set it to this node's host:port";
     const setting = environmentName("cluster.advertise_addr");
@@ -134,6 +140,7 @@ export function loadConfig(options: LoadOptions = {}): LoadedConfig {
     env: { ...env },
     flags: { ...flags },
     overrides: { ...overrides },
+    locate,
   });
   return { config, values, origins, warnings: sources.warnings };
 }
@@ -305,6 +312,25 @@ function parseAll({ given, problems }: Sources): Parsed {
   const parsed = values as unknown as Values;
   const tuned = tunedDefaults(parsed, (name) => given.has(name));
   return { values: { ...parsed, ...tuned }, origins, invalid };
+}
+
+/** Applies `cluster.node_from_peers`. A derived value has the origin of the peer list. */
+function withOwnEntry(
+  parsed: Parsed,
+  locate: LocateHosts,
+): Parsed & { readonly violations: readonly Violation[] } {
+  const isGiven = (name: SettingName) => parsed.origins.get(name)?.source !== "default";
+  const entry = findOwnEntry(parsed.values, isGiven, locate);
+  if (entry === undefined) return { ...parsed, violations: [] };
+  if ("sentence" in entry) {
+    const invalid = new Set([...parsed.invalid, ...DERIVED_SETTINGS]);
+    return { ...parsed, invalid, violations: [entry] };
+  }
+  const derived = Object.entries(entry.values).filter(([name]) => !isGiven(name as SettingName));
+  const origins = new Map(parsed.origins);
+  for (const [name] of derived) origins.set(name as SettingName, origins.get(entry.list)!);
+  const values = { ...parsed.values, ...Object.fromEntries(derived) };
+  return { ...parsed, values, origins, violations: [] };
 }
 
 function parseText(text: string, name: SettingName): unknown {

@@ -12,7 +12,7 @@ export function whyNoEffect(name: SettingName, v: Values): string | undefined {
   if (preset !== null && kind.format(value) === kind.format(kind.parse(preset))) return undefined;
   if (name === "cluster.write_consistency") return whyWeaker(v);
   if (name.startsWith("backup.")) return whyNoBackup(name, v);
-  if (name === "memory_bytes" && v.witness)
+  if ((name === "memory_bytes" || name === "cluster.node_from_peers") && v.witness)
     return "has no effect on a witness: set it on the nodes";
   if (modes === undefined) return undefined;
   const mode = v["cluster.mode"];

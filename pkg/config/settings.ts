@@ -356,6 +356,12 @@ export const SETTINGS = {
       defaultNote: "(generated)",
     },
   ),
+  "cluster.node_from_peers": setting(
+    bool,
+    "false",
+    "Take `node_id`, `bind_addr` and `advertise_addr` from the entry of `peers` that is this machine, so that all machines can share one file.",
+    { modes: CLUSTERED },
+  ),
   "cluster.bind_addr": setting(
     listenAddress,
     "0.0.0.0:7688",
@@ -451,7 +457,7 @@ export const SETTINGS = {
   "cluster.ha.peers": setting(
     list(peer),
     "",
-    "The other nodes, when there are several standbys. Replaces `peer_addr`.",
+    "The other nodes, or all of them, when there are several standbys. Replaces `peer_addr`.",
     HA,
   ),
   "cluster.ha.sync_mode": setting(

@@ -1,4 +1,3 @@
-import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
 import {
   type LoadedConfig,
@@ -7,6 +6,7 @@ import {
   readEnvironment,
 } from "../../config/index.js";
 import { readText } from "../../config/read-text.js";
+import { interfaceAddresses, locateHosts } from "../../runtime/node/locate-hosts.js";
 
 export interface SettingsSources extends Omit<LoadOptions, "file"> {
   /** The configuration file, or its path. Defaults to the file that `NORNICDB_CONFIG` names. */
@@ -28,17 +28,11 @@ export function loadSettings(sources: SettingsSources = {}): LoadedConfig {
       ? { path: named, absolutePath: resolve(named), text: readText(named, setting) }
       : named;
   const interfaces = options.interfaces ?? externalAddresses();
-  return loadConfig({ ...options, ...(file && { file }), interfaces });
+  return loadConfig({ ...options, ...(file && { file }), interfaces }, locateHosts);
 }
 
 function externalAddresses(): readonly string[] {
-  try {
-    return Object.values(networkInterfaces())
-      .flatMap((addresses) => addresses ?? [])
-      .filter(({ internal, scopeid }) => !internal && !scopeid)
-      .map(({ address }) => address);
-  } catch {
-    // Some sandboxes forbid the call. A node that needs an address then asks for the setting.
-    return [];
-  }
+  return interfaceAddresses()
+    .filter(({ internal, scopeid }) => !internal && !scopeid)
+    .map(({ address }) => address);
 }

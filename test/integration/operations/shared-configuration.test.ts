@@ -1,0 +1,60 @@
+/** Machines in network namespaces, which have the same configuration file and /etc/hosts. */
+
+import { expect, it, onTestFinished } from "vitest";
+import { NetworkLab } from "../../chaos/support/network-lab.js";
+import { NORNICCTL } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
+
+const CONFIGURATION = `
+auth_tokens_file: ./tokens
+admin: {addr: 0.0.0.0:7474}
+cluster:
+  mode: raft
+  node_from_peers: true
+  secret_file: ./secret
+  raft:
+    bootstrap: once
+    peers: [n1:n1.db.example:7688, n2:n2.db.example:7688, n3:n3.db.example:7688]
+`;
+const WITH_HOSTS = [
+  "unshare",
+  "--mount",
+  "sh",
+  "-c",
+  'mount --bind hosts /etc/hosts && exec "$@"',
+  "sh",
+];
+
+it("CF-31 three machines with one file form a cluster, and a fourth is refused", {
+  ...requires("ip", "namespaces"),
+  timeout: 120_000,
+}, async () => {
+  const lab = await NetworkLab.create(4);
+  onTestFinished(() => lab[Symbol.asyncDispose]());
+  const files = {
+    "nornicd.yaml": CONFIGURATION,
+    hosts: lab.hosts.map(({ address }, at) => `${address} n${at + 1}.db.example\n`).join(""),
+    secret: "the secret of all nodes",
+    tokens: `admin ops ${"0123456789abcdef".repeat(2)}\n`,
+  };
+  const settings = { NORNICDB_CONFIG: "nornicd.yaml" };
+  const machines = lab.hosts.map(
+    ({ wrapper }) => new Machine(settings, files, [...wrapper, ...WITH_HOSTS]),
+  );
+  for (const machine of machines) machine.run(LEDGER);
+
+  const stranger = machines.pop().current;
+  expect(await stranger.exited).toBe(78);
+  expect(stranger.err).toContain(
+    `no entry of NORNICDB_CLUSTER_RAFT_PEERS is this machine: n1 (n1.db.example) is ${lab.hosts[0].address}, n2`,
+  );
+
+  const leader = await nextWriter(machines);
+  const list = machines[1].node([NORNICCTL, "member", "list"]);
+  expect(await list.exited, list.err).toBe(0);
+  expect(list.lines.slice(1).map((line) => line.split(/ +/, 2).join(" "))).toEqual(
+    ["n1", "n2", "n3"].map((id) => `${id} ${id}.db.example:7688`),
+  );
+  await checkLedger(machines, leader);
+});
