@@ -72,8 +72,10 @@ export class LeaderTransaction {
   #leaderId: string | null = null;
   #isCancelled = false;
   #cancelKeepalive: Cancel | undefined;
-  /** The wait for a local statement, which ends when the lock does. */
-  #running: Deferred<StatementResponse> | undefined;
+  /** The wait for the lock, or for a local statement, which ends when the lock does. */
+  #running: Deferred<unknown> | undefined;
+  /** When the wait for the lock fails, unless the leader has responded to a keepalive. */
+  #silentAtMs = 0;
 
   constructor(deps: ConnectionDeps, options: CommandOptions) {
     this.#deps = deps;
@@ -176,9 +178,15 @@ export class LeaderTransaction {
     // The leader looks up a request id. A timeout is for one statement, and a commit would repeat all.
     const isLocal = requestId === null && timeoutMs === 0 && signal === undefined;
     const request: BeginRequest = { kind: "begin", id, state, zone, waitMs, timeoutMs, requestId };
+    // WG-5: the wait can exceed `waitMs`. Without a timeout, it lasts while the leader responds.
+    const limitMs = Math.max(timeoutMs || SQLITE_LIMITS.statementMsMax, waitMs + RESPONSE_MS);
+    this.#silentAtMs = clock.monotonicMs() + this.#timeoutMs;
+    this.#running = deferred();
     const response = await this.#request<BeginResponse | Grant>(
       isLocal ? { ...request, isLocal } : request,
-      Math.max(this.#timeoutMs, waitMs + RESPONSE_MS),
+      limitMs,
+      this.#options,
+      this.#running,
     );
     if ("commandIndex" in response) {
       this.#place = { name: "leader" };
@@ -233,14 +241,14 @@ export class LeaderTransaction {
     if (this.#hasOtherLeader()) this.#lose();
     if (this.#place.name === "lost") return lostResponse();
     if (directResponse !== undefined) return directResponse;
-    const running = deferred<StatementResponse>();
+    const running = deferred<unknown>();
     this.#running = running;
     this.#deps.localWriter.calls
       .call("localStatement", [request])
       .then(running.resolve, running.reject);
     return running.promise.finally(() => {
       this.#running = undefined;
-    });
+    }) as Promise<StatementResponse>;
   }
 
   /** @returns the transcript, if the leader's writer does not have the transaction */
@@ -307,14 +315,24 @@ export class LeaderTransaction {
       const activity = this.#takeActivity();
       if (activity === undefined && quietMs + intervalMs < keepaliveMs)
         return this.#keepAlive(id, quietMs + intervalMs);
-      const isOpen = await this.#request(
-        { kind: "keepalive", id, ...activity },
-        silentMs / 3,
-      ).catch((error: ReplicationError) => isLeaderError(error) || error.code === "OVERLOADED");
+      const request = { kind: "keepalive", id, ...activity } as const;
+      const isOpen = await this.#request<boolean>(request, silentMs / 3).catch(
+        (error: ReplicationError) =>
+          isLeaderError(error) || error.code === "OVERLOADED" ? undefined : false,
+      );
       if (this.#id !== id || this.#options.signal?.aborted) return;
-      if (isOpen) this.#keepAlive(id);
+      const isWaiting = this.#place.name === "waiting";
+      if (isWaiting) this.#checkSilence(isOpen === true);
+      if (isWaiting || isOpen !== false) this.#keepAlive(id);
       else this.#lose();
     });
+  }
+
+  #checkSilence(isConfirmed: boolean): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (isConfirmed) this.#silentAtMs = nowMs + this.#timeoutMs;
+    else if (nowMs >= this.#silentAtMs)
+      this.#running?.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader is silent"));
   }
 
   /** @returns undefined if no local statement has run since the last call */
@@ -341,9 +359,13 @@ export class LeaderTransaction {
   }
 
   /** A former leader may never respond, so a new one ends the wait. */
-  #request<T>(request: GateRequest, timeoutMs: number, { signal } = this.#options): Promise<T> {
+  #request<T>(
+    request: GateRequest,
+    timeoutMs: number,
+    { signal } = this.#options,
+    response = deferred<unknown>(),
+  ): Promise<T> {
     const { replicator } = this.#deps;
-    const response = deferred<unknown>();
     const unsubscribe = replicator.onEvent((event) => {
       if (event.kind === "leader" && event.leaderId !== null)
         response.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader changed"));

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import {
   APPLIED,
   APPLY_TIMEOUT_MS,
+  COMMIT_TIMEOUT_MS,
   command,
   executing,
   inFlight,
@@ -177,6 +178,34 @@ describe("the wait for the lock", () => {
     gate.admit(command("a", { waitMs: 100 }), COMMIT);
     expect(gate.after(99, "lock")).toEqual([]);
     expect(gate.after(1, "lock")).toEqual(["other: OVERLOADED", "a: OVERLOADED"]);
+  });
+
+  it("WG-5 does not count the time in which the leader only applies its log", () => {
+    const gate = executing(marker());
+    gate.begin("tx", { waitMs: 0 });
+    gate.begin("next", { waitMs: 100 });
+    expect(gate.after(60_000, "lock")).toEqual([]);
+    expect(gate.apply(APPLIED)).toContain("begin tx");
+    expect(gate.after(99, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["next: OVERLOADED"]);
+  });
+
+  it("counts the execution and the replication of another connection's write", () => {
+    for (const gate of [executing("a"), inFlight("a")]) {
+      gate.begin("tx", { waitMs: 100 });
+      expect(gate.after(100, "lock")).toEqual(["tx: OVERLOADED"]);
+    }
+  });
+
+  it("ends before the caller's own timeout, or if the leader cannot apply, and names no lock", () => {
+    const gate = executing(marker());
+    gate.request("begin", "timed", { waitMs: 0, timeoutMs: 1_000 });
+    gate.begin("tx", { waitMs: 0 });
+    expect(gate.after(799, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["timed: OVERLOADED"]);
+    expect(String(gate.lastResponse)).toContain("still applying");
+    gate.view.state = "read_only";
+    expect(gate.after(COMMIT_TIMEOUT_MS, "lock")).toEqual(["tx: NO_LEADER"]);
   });
 
   it("WG-5 counts from the grant for a caller without a timeout", () => {

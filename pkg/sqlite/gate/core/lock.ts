@@ -1,6 +1,7 @@
 /** The lock of the one interactive transaction that may write. It exists only on the leader. */
 
 import { invariant } from "../../../base/index.js";
+import { ReplicationError } from "../../../replication/errors.js";
 import { decodeMarker, FULL_SUFFIX } from "../../../replication/verification/wire.js";
 import {
   type BeginRequest,
@@ -8,6 +9,7 @@ import {
   lockedError,
   lockWaitMs,
   lostTransaction,
+  notLeading,
   type StatementRequest,
 } from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
@@ -113,15 +115,49 @@ export function expire(step: GateStep): void {
       return;
     }
   }
-  const waiters = [...state.waiters.values()].filter(({ deadlineMs }) => deadlineMs <= nowMs);
-  for (const waiter of waiters) refuseWaiter(step, waiter, lockedError());
+  const isBlocked = isWriting(step);
+  for (const waiter of state.waiters.values()) {
+    if (isBlocked) waiter.blockedMs += nowMs - waiter.checkedMs;
+    waiter.checkedMs = nowMs;
+    const refusal = refusalOf(step, waiter, isBlocked);
+    if (refusal === undefined) continue;
+    totals.timeouts += 1;
+    refuseWaiter(step, waiter, refusal);
+  }
   const isLate = (one: Queued): boolean =>
     holder !== undefined && !one.transaction && deadlineOf(one, holder) <= nowMs;
   const writes = state.queue.filter(isLate);
-  totals.timeouts += waiters.length + writes.filter(isCommand).length;
+  totals.timeouts += writes.filter(isCommand).length;
   if (writes.length === 0) return;
   state.queue = state.queue.filter((one) => !isLate(one));
   refuse(step, writes, lockedError());
+}
+
+/** Whether a connection would hold the lock of a plain file now. The apply of a marker does not count. */
+function isWriting({ state, runningStatement }: GateStep): boolean {
+  const { holder, writer, flights } = state;
+  if (holder !== undefined || writer.name !== "idle" || runningStatement !== undefined) return true;
+  return flights.some(({ members }) => members.some((one) => one !== undefined && isCommand(one)));
+}
+
+/**
+ * WG-5: the busy timeout counts only the time for which another connection blocks the waiter.
+ * @returns undefined while it may wait
+ */
+function refusalOf(
+  { nowMs, view, options }: GateStep,
+  { request, arrivedMs, blockedMs }: Waiter,
+  isBlocked: boolean,
+): Error | undefined {
+  const { waitMs, timeoutMs } = request;
+  if (isBlocked && blockedMs >= waitMs) return lockedError();
+  const callMs = Math.max(waitMs, lockWaitMs(timeoutMs || options.commitTimeoutMs));
+  if (nowMs - arrivedMs < callMs) return undefined;
+  if (timeoutMs === 0) return isBlocked || view.state === "ready" ? undefined : notLeading();
+  if (isBlocked) return lockedError();
+  const message =
+    "the transaction did not begin, because the leader is still applying its log: retry, or raise timeoutMs";
+  return new ReplicationError("OVERLOADED", message);
 }
 
 /** WG-5: a caller without a timeout waits behind other statements, so only this holder's time counts. */

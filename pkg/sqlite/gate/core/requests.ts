@@ -42,7 +42,9 @@ export function onRequest(
         request,
         ticket,
         isRemote,
-        deadlineMs: nowMs + request.waitMs,
+        arrivedMs: nowMs,
+        blockedMs: 0,
+        checkedMs: nowMs,
         ...contact,
       });
       if (holder !== undefined) holder.isContended = true;

@@ -50,7 +50,10 @@ export interface Waiter {
   readonly request: BeginRequest;
   readonly ticket: number;
   readonly isRemote: boolean;
-  readonly deadlineMs: number;
+  readonly arrivedMs: number;
+  /** For how long other connections had blocked it at the last check, and when that was. */
+  blockedMs: number;
+  checkedMs: number;
   /** When its node was last heard. A grant does not count: that node may have failed. */
   heardMs: number;
   /** Its node, if that is remote and the leader's connection to it was open when it was last heard. */

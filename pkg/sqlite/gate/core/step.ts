@@ -167,7 +167,7 @@ function mayPassQueue({ turn, waiters, queue }: GateStep["state"]): boolean {
   const [waiter] = waiters.values();
   if (turn !== "lock" || waiter === undefined) return false;
   const fenced = queue.find(({ write }) => isFenced(write));
-  return fenced === undefined || fenced.arrivedMs > waiter.deadlineMs - waiter.request.waitMs;
+  return fenced === undefined || fenced.arrivedMs > waiter.arrivedMs;
 }
 
 function onTimer(step: GateStep, name: TimerName): void {
