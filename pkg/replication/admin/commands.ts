@@ -51,7 +51,7 @@ const TABLE = {
   // Ends before an HTTP client's default timeout of 10 s.
   accounts: { ...ALL, timeoutMs: 8_000 },
 
-  describe: REPLICATED,
+  describe: { ...REPLICATED, args: { wait: boolean } },
   failovers: REPLICATED,
   verify: { ...REPLICATED, ...BULK },
   reseed: { ...REPLICATED, ...BULK, args: { node_id: string }, routes: ["POST /admin/reseed"] },

@@ -12,7 +12,7 @@ export async function sendAdminCommand(
   replicator: Pick<ReplicatorClient, "mode" | "order">,
   action: AdminAction,
   args: object = {},
-  timeoutMs: number = ADMIN_COMMANDS[action].timeoutMs,
+  timeoutMs?: number,
 ): Promise<JsonValue> {
   const { modes, sentAs } = ADMIN_COMMANDS[action];
   const mode = replicator.mode();

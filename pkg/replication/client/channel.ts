@@ -1,5 +1,5 @@
 import type { JsonValue, Position } from "../../base/index.js";
-import type { AdminCommand, MemberRequest } from "../driver/mode.js";
+import type { AdminCommand, AdminTimeout, MemberRequest } from "../driver/mode.js";
 import type { Grant, LeaseMemory } from "../driver/read-lease.js";
 import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
@@ -26,7 +26,12 @@ export type ToNode =
       readonly timeouts?: readonly (readonly [number, number])[] | undefined;
     }
   | { readonly kind: "read"; readonly call: number; readonly request: ReadRequest }
-  | { readonly kind: "order"; readonly call: number; readonly order: AdminCommand }
+  | {
+      readonly kind: "order";
+      readonly call: number;
+      readonly order: AdminCommand;
+      readonly timeout: AdminTimeout;
+    }
   | { readonly kind: "health"; readonly call: number }
   | { readonly kind: "metrics"; readonly call: number }
   /**

@@ -118,7 +118,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
 
   /** The other regions, as this region's leader sees them. */
   async regions(options?: OperationOptions): Promise<readonly RegionHealth[]> {
-    const leader: Health = await this.admin("describe", {}, options);
+    const leader: Health = await this.admin("describe", { wait: true }, options);
     return leader.regions ?? [];
   }
 

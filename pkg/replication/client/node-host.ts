@@ -100,7 +100,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
         node.read(message.call, message.request);
         return;
       case "order":
-        node.administer(message.call, message.order);
+        node.administer(message.call, message.order, message.timeout);
         return;
       case "health":
         this.#deps.deliver({ kind: "health", call: message.call, health: node.health() });

@@ -1,5 +1,5 @@
 import type { Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
+import { noLeaderToDescribe } from "../leader-call-error.js";
 import type { Health } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
@@ -37,13 +37,9 @@ export abstract class RaftGroupReplicator<
    * @throws ReplicationError `NO_LEADER`
    */
   async members(options?: OperationOptions): Promise<readonly RaftMember[]> {
-    const leader: Health = await this.admin("describe", {}, options);
-    if (leader.role !== "leader") {
-      throw new ReplicationError("NO_LEADER", "no leader is known", {
-        retryAfterMs: 1_000,
-        hint: "health().peers lists the members that this node knows",
-      });
-    }
+    const leader: Health = await this.admin("describe", { wait: true }, options);
+    // Releases up to 0.8.0 describe themselves although they no longer lead.
+    if (leader.role !== "leader") throw noLeaderToDescribe();
     const members = leader.peers.map(
       ({ id, address, role, healthy, lag, region }): RaftMember => ({
         id,

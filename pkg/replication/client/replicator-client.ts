@@ -20,6 +20,7 @@ import {
   silentLogger,
   type Timers,
 } from "../../runtime/index.js";
+import { ADMIN_COMMANDS, type AdminAction } from "../admin/commands.js";
 import type { Command } from "../command.js";
 import { EXPIRE_ACTION } from "../driver/expiry.js";
 import { extraTimeoutMs } from "../driver/large-entries.js";
@@ -183,7 +184,7 @@ export class ReplicatorClient implements Replicator {
             ? Promise.reject(refusal)
             : this.#rounds.submit(command, timeoutMs, options);
         },
-        request: (action, timeoutMs) => this.order(action, {}, { timeoutMs }),
+        request: (action, timeoutMs) => this.order(action, { wait: false }, { timeoutMs }),
       });
     this.#stopped.promise.catch(() => {});
     this.#started.promise.catch(() => {});
@@ -499,8 +500,13 @@ export class ReplicatorClient implements Replicator {
     const options = WAIT_OPTIONS.check(given, this.logger);
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#phase !== "open" && this.#phase !== "closing") throw this.#refusal();
-    const order = (call: number): ToNode => ({ kind: "order", call, order: { action, args } });
-    const result = (await this.#request(order, options, "COMMIT_UNKNOWN")) as JsonValue;
+    const defaultMs = ADMIN_COMMANDS[action as AdminAction]?.timeoutMs;
+    const timeoutMs = options.timeoutMs || (defaultMs ?? this.#deps.limits.commitTimeoutMs);
+    const timeout = { ms: timeoutMs, isDefault: !options.timeoutMs };
+    const order = { action, args };
+    const message = (call: number): ToNode => ({ kind: "order", call, order, timeout });
+    const waitOptions = { timeoutMs, signal: options.signal };
+    const result = (await this.#request(message, waitOptions, "COMMIT_UNKNOWN")) as JsonValue;
     if (action === "give up region" || action === "readmit region") this.#consistency?.invalidate();
     // Later reads must see the new format level, whose log entry has no receipt.
     if (action === "finish upgrade" && this.#deps.mode === "standalone") {

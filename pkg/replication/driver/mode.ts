@@ -20,6 +20,13 @@ export type SettleRead = (outcome: Position | ReplicationError) => void;
 export type AdminResult = JsonValue | ReplicationError;
 export type SettleAdminCommand = (outcome: AdminResult) => void;
 
+/** How long the caller of an admin command waits for its result. */
+export interface AdminTimeout {
+  readonly ms: number;
+  /** False if the caller has chosen the timeout. */
+  readonly isDefault: boolean;
+}
+
 /** The services that a node provides to its replication mode, such as Raft or hot standby. */
 export interface ModeHost<State, I> {
   readonly tickets: TicketBook;
@@ -137,7 +144,11 @@ export abstract class Mode<State, I, E> {
    * @param key - the key that is read, for a single-key read
    */
   abstract read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
-  abstract administer(command: AdminCommand, settle: SettleAdminCommand): void;
+  abstract administer(
+    command: AdminCommand,
+    settle: SettleAdminCommand,
+    timeout: AdminTimeout,
+  ): void;
   abstract health(): ModeHealth;
 
   abortHost(): AbortHost {

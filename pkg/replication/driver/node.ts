@@ -47,7 +47,7 @@ import {
   STATE_MODIFIED_ACTION,
 } from "./log-archive.js";
 import { LogPresence } from "./log-presence.js";
-import type { AdminCommand, MemberRequest, Mode, ModeHost } from "./mode.js";
+import type { AdminCommand, AdminTimeout, MemberRequest, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
 import { toReplicationError } from "./peers/admin-rpc.js";
 import { ReadLeaseGrantor } from "./read-lease.js";
@@ -439,7 +439,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   }
 
   /** Runs an admin command and responds through the listener. */
-  administer(call: number, command: AdminCommand): void {
+  administer(call: number, command: AdminCommand, timeout: AdminTimeout): void {
     const failure = this.#failureError();
     if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
     else if (command.action === "compact") void this.#compact(call);
@@ -453,8 +453,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
     else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
     else
-      this.#deps.mode.administer(command, (outcome) =>
-        this.#deps.listener.onAdminResult(call, outcome),
+      this.#deps.mode.administer(
+        command,
+        (outcome) => this.#deps.listener.onAdminResult(call, outcome),
+        timeout,
       );
   }
 

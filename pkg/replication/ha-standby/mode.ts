@@ -363,8 +363,12 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       : super.handleRequest(from, message);
   }
 
+  protected override runsOnLeader(action: string): boolean {
+    return PRIMARY_ACTIONS.has(action);
+  }
+
   protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    if (!PRIMARY_ACTIONS.has(command.action)) this.admin.locally(command, settle);
+    if (!this.runsOnLeader(command.action)) this.admin.locally(command, settle);
     else if (this.leader() !== null) this.admin.atLeader(command, settle);
     else settle(new ReplicationError("NO_LEADER", "no primary is known", { retryAfterMs: 1_000 }));
   }

@@ -10,8 +10,12 @@ import { type MemberSettings, PLACE_ACTION, toPlacement } from "./membership/pla
 export interface RaftAdminCommandsDeps {
   /** Submits a request, such as a membership change, to the Raft core. */
   submit(request: CoreRequest<RaftInput>, callback: (response: Done | Refusal) => void): void;
+  readonly self: NodeId;
+  leader(): NodeId | null;
   /** True while a membership change is in progress. */
   isChanging(): boolean;
+  /** True while this node is a new leader to which a voter has not responded yet. */
+  awaitsVoters(): boolean;
   /**
    * Resolves with the reason to refuse a new member, if there is one.
    * @returns undefined if there is nothing to check
@@ -21,7 +25,7 @@ export interface RaftAdminCommandsDeps {
   settingsOf(id: NodeId, address: string): Promise<MemberSettings | undefined>;
   membership(): Membership;
   readonly clock: Clock;
-  /** How long a membership change waits for the previous one to finish, in milliseconds. */
+  /** How long a premature command waits, and a transfer for its successor, in milliseconds. */
   readonly waitMs: number;
 }
 
@@ -32,6 +36,11 @@ interface PendingCommand {
   readonly request: CoreRequest<RaftInput>;
   readonly settle: SettleAdminCommand;
   readonly untilMs: number;
+}
+
+/** A transfer whose leader has stepped down. */
+interface EndedTransfer extends PendingCommand {
+  readonly done: Done;
 }
 
 const LEARNER_SET = "it has cluster.raft.learner (NORNICDB_CLUSTER_RAFT_LEARNER) set";
@@ -82,26 +91,49 @@ const ACTIONS: Readonly<Record<string, (args: Args) => CoreRequest<RaftInput>>> 
 /** Submits membership changes and leadership transfers to the core. */
 export class RaftAdminCommands {
   readonly #deps: RaftAdminCommandsDeps;
-  /** Membership changes waiting for the one in progress. */
+  /** Commands that the core has refused as premature. */
   #waiting: PendingCommand[] = [];
+  #transfers: EndedTransfer[] = [];
 
   constructor(deps: RaftAdminCommandsDeps) {
     this.#deps = deps;
   }
 
   #refused(command: PendingCommand, error: ReplicationError): void {
-    const { clock, isChanging } = this.#deps;
+    const { clock, isChanging, awaitsVoters } = this.#deps;
     const isCatchingUp = error.code === "LAGGING" && command.request.kind === "change_members";
-    const isPremature = isCatchingUp || (error.code === "CONFLICT" && isChanging());
+    const lacksVoter = error.code === "NO_QUORUM" || error.code === "INVALID";
+    const isPremature =
+      isCatchingUp || (error.code === "CONFLICT" && isChanging()) || (lacksVoter && awaitsVoters());
     if (isPremature && clock.monotonicMs() < command.untilMs) this.#waiting.push(command);
     else command.settle(error);
   }
 
-  /** Retries the waiting membership changes. */
+  /** Retries the waiting commands, and reports the transfers whose outcome is known. */
   tick(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const command of waiting) this.#submit(command);
+    for (const transfer of this.#transfers.splice(0)) {
+      const result = this.#outcomeOf(transfer);
+      if (result === undefined) this.#transfers.push(transfer);
+      else transfer.settle(result);
+    }
+  }
+
+  /** The core ends a transfer when leadership ends, which another node's election also causes. */
+  #outcomeOf({ request, done, untilMs }: EndedTransfer): AdminResult | undefined {
+    const { self, clock } = this.#deps;
+    const leader = this.#deps.leader();
+    if (leader === null) {
+      if (clock.monotonicMs() < untilMs) return undefined;
+      const message = `${self} has stepped down, but knows no successor yet`;
+      return new ReplicationError("COMMIT_UNKNOWN", message, { hint: "nornicctl explain leader" });
+    }
+    const target = request.kind === "transfer" ? request.target : null;
+    const isFulfilled = target === null ? leader !== self : leader === target;
+    if (isFulfilled) return toOutcome({ ...done, successor: leader });
+    return new ReplicationError("NO_LEADER", `${leader} was elected instead of ${done.successor}`);
   }
 
   /** @throws ReplicationError if the action is unknown or an argument is invalid */
@@ -164,7 +196,11 @@ export class RaftAdminCommands {
   #submit(command: PendingCommand): void {
     this.#deps.submit(command.request, (response) => {
       if ("refused" in response) this.#refused(command, response.refused);
-      else command.settle(toOutcome(response));
+      else if (response.successor === undefined) command.settle(toOutcome(response));
+      else {
+        const untilMs = this.#deps.clock.monotonicMs() + this.#deps.waitMs;
+        this.#transfers.push({ ...command, done: response, untilMs });
+      }
     });
   }
 }

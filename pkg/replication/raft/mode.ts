@@ -103,7 +103,10 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     });
     this.commands = new RaftAdminCommands({
       submit: (request, callback) => this.submitRequest(request, callback),
+      self: own.id,
+      leader: () => this.#leader,
       isChanging: () => isChanging(this.host.state()),
+      awaitsVoters: () => this.#awaitsVoters(),
       probe: (id, address) => this.#probe(id, address),
       settingsOf: (id, address) => this.#settingsOf(id, address),
       membership,
@@ -249,6 +252,10 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.submitRequest(target ? { kind: "transfer", target } : { kind: "step_down" }, () => {});
   }
 
+  protected override runsOnLeader(): boolean {
+    return true;
+  }
+
   protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {
     this.admin.atLeader(command, settle);
   }
@@ -271,6 +278,13 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   protected override commandTimeoutMs(action: string): number {
     return action === READ_HERE ? this.#deps.timing.callTimeoutMs : super.commandTimeoutMs(action);
+  }
+
+  #awaitsVoters(): boolean {
+    const { lead, now } = this.host.state();
+    const { electionMs, tickMs } = this.#deps.timing;
+    if (lead === null || (now - lead.since) * tickMs >= electionMs) return false;
+    return this.#membership().voters.some(({ id }) => lead.peers.get(id)?.disk === null);
   }
 
   #probe(id: NodeId, address: string): Promise<string | undefined> | undefined {

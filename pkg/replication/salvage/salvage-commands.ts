@@ -122,7 +122,9 @@ export class SalvageCommands {
     const journal = files.openJournal(id);
     this.#replaying.add(id);
     try {
-      const replay = new Replay({ journal, guards, offer: (payloads) => this.#submit(payloads) });
+      let batches = 0;
+      const offer = (payloads: readonly Uint8Array[]) => this.#submit(payloads, batches++ === 0);
+      const replay = new Replay({ journal, guards, offer });
       const report = await replay.run(files.entries(id));
       await files.markReplayed(id, report.refused_count);
       return { id, ...report };
@@ -132,19 +134,22 @@ export class SalvageCommands {
     }
   }
 
-  async #submit(payloads: readonly Uint8Array[]): Promise<readonly WriteResult[]> {
+  /** A first batch that no leader has accepted fails as such, so that the command is retried. */
+  async #submit(
+    payloads: readonly Uint8Array[],
+    isFirst: boolean,
+  ): Promise<readonly WriteResult[]> {
     let responses: readonly WriteResult[];
     try {
       responses = await this.#deps.offer(payloads.map((payload) => ({ payload })));
     } catch (error) {
-      throw incompleteReplay(messageOf(error));
+      throw isFirst && lacksLeader(error) ? error : incompleteReplay(messageOf(error));
     }
     if (responses.length < payloads.length) throw incompleteReplay("a response is missing");
-    for (const response of responses) {
-      if ("refused" in response && isTransient(response.refused.code)) {
-        throw incompleteReplay(response.refused.message);
-      }
-    }
+    const refusals = responses.map((response) => ("refused" in response ? response.refused : null));
+    if (isFirst && refusals.every(lacksLeader)) throw refusals[0];
+    const transient = refusals.find((refusal) => refusal !== null && isTransient(refusal.code));
+    if (transient) throw incompleteReplay(transient.message);
     return responses;
   }
 }
@@ -166,6 +171,10 @@ function integer(args: Args, field: string, min: number, max: number): number | 
 /** Transient errors: they do not depend on the write, so the replay can be retried. */
 function isTransient(code: string): boolean {
   return isTransientCode(code) || code === "READ_ONLY" || code === "COMMIT_UNKNOWN";
+}
+
+function lacksLeader(error: unknown): boolean {
+  return error instanceof ReplicationError && ["NO_LEADER", "NOT_LEADER"].includes(error.code);
 }
 
 function incompleteReplay(reason: string): ReplicationError {

@@ -91,7 +91,7 @@ export async function startRaft(
   return nodes;
 }
 
-async function transferToA(nodes: ConfiguredNodes): Promise<void> {
+export async function transferToA(nodes: ConfiguredNodes): Promise<void> {
   const first = await nodes.leader();
   await nodes.time.advance(1_000);
   if (first !== "a")

@@ -1,11 +1,13 @@
 import { InvariantViolation, type NodeId } from "../../../base/index.js";
+import { messageOf } from "../../../base/message-of.js";
 import type { PeerMessage } from "../../ports/index.js";
-import type { MemberResponse } from "../../upgrade/upgrade.js";
+import { FORMAT_QUERY, type MemberResponse } from "../../upgrade/upgrade.js";
 import type { AdminCommand, AdminResult, AdminTask, SettleAdminCommand } from "../mode.js";
 import {
   callAdminCommand,
   callLeaderCommand,
   handleAdminCommand,
+  sendCommand,
   toReplicationError,
 } from "./admin-rpc.js";
 
@@ -54,6 +56,12 @@ export class AdminRouter {
     if (node === self) return new Promise((settle) => this.locally(command, settle));
     const send = (message: PeerMessage) => call(node, message, command.action);
     return callAdminCommand(nameOf(node), command, send);
+  }
+
+  /** Sends a query that is cheap in every release. Resolves with the reason if no response arrives. */
+  probe(node: NodeId): Promise<string | undefined> {
+    const send = (message: PeerMessage) => this.#deps.call(node, message, FORMAT_QUERY.action);
+    return sendCommand(FORMAT_QUERY, send).then(() => undefined, messageOf);
   }
 
   /** @returns the response of every other member, with its name */

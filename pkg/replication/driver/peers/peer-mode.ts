@@ -27,6 +27,7 @@ import type { HealthProblem } from "../../health/problem.js";
 import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
 import { withProblems } from "../../health/verdict.js";
 import { LOG_HISTORY_ACTION } from "../../history/index.js";
+import { noLeaderToDescribe } from "../../leader-call-error.js";
 import {
   type ContentCheck,
   type Entry,
@@ -55,6 +56,7 @@ import {
   type AdminCommand,
   type AdminResult,
   type AdminTask,
+  type AdminTimeout,
   Mode,
   type ModeHealth,
   type ModeHost,
@@ -72,6 +74,7 @@ import {
   toReplicationError,
 } from "./admin-rpc.js";
 import { ApplyDelay } from "./apply-delay.js";
+import { LeaderCommands } from "./leader-commands.js";
 import { CALL_MEMBERS, callMembers, MEMBER_REQUEST, type MemberCall } from "./member-requests.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import type { PromiseFile } from "./promise-file.js";
@@ -139,6 +142,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #staleness: StalenessBound | undefined;
   readonly #rehearsals: Rehearsals;
   readonly #salvage: SalvageCommands;
+  readonly #leaderCommands: LeaderCommands;
   readonly #catchUp = new CatchUp();
   /** The problems of this node's secret and configuration files, as its client last gave them. */
   #fileProblems: readonly HealthProblem[] = [];
@@ -191,6 +195,15 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       call: (to, message, action) => this.call(to, message, this.commandTimeoutMs(action)),
       taskOf: (command) => this.taskOf(command),
       submit: (command, settle) => this.#submit(command, settle),
+    });
+    this.#leaderCommands = new LeaderCommands({
+      clock,
+      self: deps.own.id,
+      leaderWaitMs: timing.leaderWaitMs,
+      leader: () => this.leader(),
+      nameOf: (id) => this.nameOf(id),
+      probe: (node) => this.admin.probe(node),
+      attempt: (command, settle) => this.#attempt(command, settle),
     });
     this.#slowLeader = new SlowLeader({
       clock,
@@ -290,6 +303,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected abstract nameOf(id: NodeId): NodeId;
   /** @throws ReplicationError if the argument `field` of an admin command names no node */
   protected abstract nodeOf(value: JsonValue | undefined, field: string): NodeId;
+  /** Whether `routeCommand` passes the action to the leader. */
+  protected abstract runsOnLeader(action: string): boolean;
   /** Passes an operator's command to the node that must run it. */
   protected abstract routeCommand(command: AdminCommand, settle: SettleAdminCommand): void;
   /** @throws ReplicationError if the command is not a valid request to the core */
@@ -534,6 +549,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       const nowMs = clock.monotonicMs();
       this.initialLevel.advance();
       this.onTick(nowMs);
+      this.#leaderCommands.tick();
       this.#staleness?.tick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
@@ -601,7 +617,25 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     throw new ReplicationError("INVALID", `mode ${mode} does not support message type ${type}`);
   }
 
-  override administer(command: AdminCommand, settle: SettleAdminCommand): void {
+  override administer(
+    command: AdminCommand,
+    settle: SettleAdminCommand,
+    timeout: AdminTimeout,
+  ): void {
+    if (this.#waitsForLeader(command)) this.#leaderCommands.submit(command, timeout, settle);
+    else this.#attempt(command, settle);
+  }
+
+  /** Health reports and polls must not be delayed. The argument `wait` overrides the default. */
+  #waitsForLeader(command: AdminCommand): boolean {
+    const { action, args } = command;
+    if (typeof args.wait === "boolean") return args.wait;
+    if (action === "finish upgrade" || action === "replay salvage") return true;
+    if (action === "describe" || this.#clientTaskOf(command) !== undefined) return false;
+    return this.runsOnLeader(action);
+  }
+
+  #attempt(command: AdminCommand, settle: SettleAdminCommand): void {
     const task = this.#clientTaskOf(command);
     if (task === undefined) this.routeCommand(command, settle);
     else task().then(settle, (error) => settle(toReplicationError(error)));
@@ -638,7 +672,10 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       case "reseed":
         return () => verification.reseed(node());
       case "describe":
-        return async () => host.health() as never;
+        return async () => {
+          if (args.wait === true && host.state().lead === null) throw noLeaderToDescribe();
+          return host.health() as never;
+        };
       case LOG_HISTORY_ACTION:
         return async () => host.logHistory();
       case "failovers":
@@ -850,6 +887,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   async #close(): Promise<void> {
     this.#ticking?.();
     this.#rehearsals.close();
+    this.#leaderCommands.close();
     await this.closeComponents();
     await this.#deps.transport.close();
     await this.snapshots?.close();

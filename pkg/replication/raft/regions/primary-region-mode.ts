@@ -39,23 +39,10 @@ export class PrimaryRegionMode extends RaftMode {
       return;
     }
     const region = command.args.region ?? this.#region;
-    this.#routeToCurrentLeader({ ...command, args: { region } }, (result) => {
+    super.routeCommand({ ...command, args: { region } }, (result) => {
       const isPending = (): boolean =>
         !(result instanceof ReplicationError) && !this.#leads(region);
       void this.waitForSuccessor(isPending).then(() => settle(result));
-    });
-  }
-
-  /** A distant node learns of a new leader late, and the former one refuses the command. */
-  #routeToCurrentLeader(command: AdminCommand, settle: SettleAdminCommand): void {
-    const former = this.host.state().leader;
-    const isStale = (): boolean => [former, null].includes(this.host.state().leader);
-    super.routeCommand(command, (result) => {
-      if (!(result instanceof ReplicationError && result.code === "NOT_LEADER"))
-        return settle(result);
-      void this.waitForSuccessor(isStale).then(() =>
-        isStale() ? settle(result) : super.routeCommand(command, settle),
-      );
     });
   }
 

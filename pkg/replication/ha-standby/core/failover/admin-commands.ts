@@ -128,11 +128,13 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
   const target = input.target ?? best;
   if (target === null || !definitelyInSync(turn).includes(target)) {
     const reason = `${target ?? "no standby"} is${target === null ? "" : " not"} in sync; this node stays primary`;
+    // HA-8: commands wait on `NO_LEADER`, and the former primary is about to join.
+    const code = s.now < s.lead.joinDeadline ? "NO_LEADER" : "NO_STANDBY";
     const hint =
       best === null
         ? "start a standby and wait until it is in sync: nornicctl status"
         : `hand over to ${best} instead: nornicctl switchover ${best}`;
-    refuse(turn, [input.ticket], "NO_STANDBY", reason, hint);
+    refuse(turn, [input.ticket], code, reason, hint);
     return;
   }
   if (isArbiterUnreachable(turn)) {
