@@ -4,6 +4,7 @@ import { MODES } from "../../pkg/replication/replicator.js";
 import type { Capability } from "../../pkg/wiring/kinds/state-kind.js";
 import { testDirectory } from "../harness/access.js";
 import { GUARANTEES } from "./cases/index.js";
+import { transactions } from "./cases/transactions.js";
 import { defined } from "./drivers/defined.js";
 import { graph } from "./drivers/graph.js";
 import { hrana } from "./drivers/hrana.js";
@@ -11,7 +12,8 @@ import { DRIVERS } from "./drivers/index.js";
 import { ledger, own } from "./drivers/own.js";
 import { sqlite } from "./drivers/sqlite.js";
 import { sqliteDrivers } from "./drivers/sqlite-drivers.js";
-import { CELLS, cellsOf, isSelected, unsupportedMode } from "./harness/matrix.js";
+import { underRun, underRunWithoutPipes } from "./drivers/sqlite-run.js";
+import { CELLS, cellsOf, isSelected, REPEATS_LEDGER, unsupportedMode } from "./harness/matrix.js";
 import { TestNode } from "./harness/node.js";
 import { expectRefusal, raftSettings } from "./harness/steps.js";
 
@@ -21,9 +23,10 @@ const IN_CI = CELLS.filter(({ isInCi, mode }) => isInCi && mode !== "primary_reg
 it.each(DRIVERS)(
   "CI runs every guarantee for $name in a replicated mode, if it has one",
   (driver) => {
-    const cells = IN_CI.filter(
+    const cells = CELLS.filter(
       (cell) =>
         cell.driver === driver &&
+        (IN_CI.includes(cell) || REPEATS_LEDGER.test(cell.path)) &&
         (cell.mode !== "standalone" || cell.guarantee.modes?.length === 1),
     );
     expect(cells.map(({ guarantee }) => guarantee.title)).toEqual(ALL.map(({ title }) => title));
@@ -31,6 +34,12 @@ it.each(DRIVERS)(
     expect(readFileSync(file, "utf8")).toContain(`testGuarantees(${driver.name})`);
   },
 );
+
+it("CI runs the cell of ledger for each one that it leaves out as a repetition", () => {
+  const ofLedger = IN_CI.filter(({ driver, mode }) => driver === ledger && mode === "raft");
+  for (const { guarantee } of CELLS.filter(({ path }) => REPEATS_LEDGER.test(path)))
+    expect(ofLedger.map((cell) => cell.guarantee)).toContain(guarantee);
+});
 
 it("CI runs every guarantee in each of its modes", () => {
   for (const guarantee of ALL) {
@@ -40,8 +49,12 @@ it("CI runs every guarantee in each of its modes", () => {
 });
 
 it("the variable GUARANTEES, if set, selects a cell", () => {
-  const ofClients = Object.entries(GUARANTEES).flatMap(([topic, all]) =>
-    all.flatMap((one) => [hrana, sqliteDrivers].flatMap((client) => cellsOf(client, topic, one))),
+  const ofClients = Object.entries({ ...GUARANTEES, transactions }).flatMap(([topic, all]) =>
+    all.flatMap((one) =>
+      [hrana, sqliteDrivers, underRun, underRunWithoutPipes].flatMap((client) =>
+        cellsOf(client, topic, one),
+      ),
+    ),
   );
   expect([...CELLS, ...ofClients].some(isSelected)).toBe(true);
 });

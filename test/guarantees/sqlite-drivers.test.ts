@@ -1,9 +1,12 @@
 /** The SQLite drivers run their own guarantees, and the common ones that need no handle or option. */
 
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { requires } from "../harness/prerequisites.js";
 import { GUARANTEES } from "./cases/index.js";
 import { transactions } from "./cases/transactions.js";
+import type { Driver } from "./drivers/driver.js";
 import { sqliteDrivers } from "./drivers/sqlite-drivers.js";
+import { underRun, underRunWithoutPipes } from "./drivers/sqlite-run.js";
 import { THREADED } from "./harness/guarantee.js";
 import { cellsOf, testGuarantees } from "./harness/matrix.js";
 
@@ -28,12 +31,25 @@ it("every selected guarantee exists", () => {
   expect(selected).toHaveLength(COMMON.length);
 });
 
-testGuarantees(sqliteDrivers, [
-  ...selected.flatMap(({ topic, one }) => {
-    // Their node always has threads, so the cases without a volume share one cluster.
-    if (one.setup.volumeMib === undefined)
-      return cellsOf(sqliteDrivers, topic, { ...one, setup: THREADED });
-    return cellsOf(sqliteDrivers, topic, one).map((cell) => ({ ...cell, isInCi: false }));
-  }),
-  ...transactions.flatMap((one) => cellsOf(sqliteDrivers, "transactions", one)),
-]);
+/** @param inCi - matches the topics that CI runs */
+function testDriver(driver: Driver, inCi: RegExp): void {
+  const cells = [
+    ...selected.flatMap(({ topic, one }) =>
+      // Their node always has threads, so the cases without a volume share one cluster.
+      cellsOf(driver, topic, one.setup.volumeMib === undefined ? { ...one, setup: THREADED } : one),
+    ),
+    ...transactions.flatMap((one) => cellsOf(driver, "transactions", one)),
+  ];
+  testGuarantees(
+    driver,
+    cells.map((cell) => ({ ...cell, isInCi: cell.isInCi && inCi.test(cell.path) })),
+  );
+}
+
+// CI runs the topics that concern the node, and not its path to the application, only under `run`.
+testDriver(sqliteDrivers, /(reads|errors|transactions)$/);
+
+describe("under run", requires("linux"), () => {
+  testDriver(underRun, /(reads|errors|transactions|lifecycle|rejoin)$/);
+  testDriver(underRunWithoutPipes, /(reads|errors|transactions)$/);
+});

@@ -43,13 +43,15 @@ export const transactions: readonly Guarantee[] = [
     title: "a crash of all nodes keeps the committed transactions, and nothing of an open one",
     setup: THREADED,
     async run(cluster) {
-      const db = cluster.follower.handle.blocking();
-      const put = db.prepare(PUT);
-      db.transaction(() => [put.run("first", "1"), put.run("second", "1")])();
+      const run = cluster.follower.handle.blocking();
+      await run("BEGIN");
+      await run(PUT, "first", "1");
+      await run(PUT, "second", "1");
+      await run("COMMIT");
       Object.assign(cluster.model, { first: "1", second: "1" });
       await cluster.converge();
-      db.exec("BEGIN");
-      put.run("first", "2");
+      await run("BEGIN");
+      await run(PUT, "first", "2");
       await cluster.crash();
     },
   },

@@ -24,11 +24,16 @@ const CI_MODES: Readonly<Record<string, readonly [Mode, ...Mode[]]>> = {
   defined: ["ha_standby", "standalone"],
   hrana: ["ha_standby", "raft"],
   sqlite: ["raft"],
+  "sqlite-run-no-pipes": ["ha_standby"],
   own: ["raft", "standalone"],
   ledger: ["raft"],
 };
 
 const CI_PRIMARY_REGION = /^sqlite\/.*\/request-ids$/;
+
+/** `ledger` runs the same state machine in this mode, and these topics do not use its descriptor. */
+export const REPEATS_LEDGER =
+  /^own\/raft\/(options|request-ids|reads|errors|lifecycle|format-level|stall|secrets)$/;
 
 /** The declared reason why a driver's kind does not run in a mode; undefined if it does. */
 export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>
@@ -42,7 +47,10 @@ export function cellsOf(driver: Driver, topic: string, guarantee: Guarantee): re
   const layouts: readonly Layout[] = modes.includes("raft") ? [...modes, "primary_region"] : modes;
   return layouts.map((mode) => {
     const path = `${driver.name}/${mode}/${topic}`;
-    const isInCi = mode === "primary_region" ? CI_PRIMARY_REGION.test(path) : inCi.includes(mode);
+    const isInCi =
+      mode === "primary_region"
+        ? CI_PRIMARY_REGION.test(path)
+        : inCi.includes(mode) && !REPEATS_LEDGER.test(path);
     return { path, driver, mode, guarantee, isInCi };
   });
 }
