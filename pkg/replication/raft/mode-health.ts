@@ -37,6 +37,7 @@ export interface ModeHealthDeps {
 const HEALTHY_SILENT_TICKS = 100;
 
 const FENCED = "a recovery has replaced the membership, and this node does not follow its leader";
+const NO_CLUSTER = "this node is in no cluster, and cannot elect a leader";
 const LOST = "this disk lacks entries that it had acknowledged, so this node does not vote";
 
 /** Builds the Raft part of the health report. */
@@ -45,13 +46,8 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   const leader = view.leaderId;
   const leaderAddr = leader === own.id ? own.address : leader && deps.addressOf(leader);
   const peers = peerHealth(deps);
-  const [ofMembership] = [
-    ...outsiderProblems(deps),
-    ...problemIf("seeking_cluster", deps.waitingFor),
-    ...quorumProblems(view),
-  ];
   return {
-    problems: diskProblems(deps.state.space).concat(ofMembership ?? []),
+    problems: diskProblems(deps.state.space).concat(membershipProblem(deps) ?? []),
     ...(view.isLeader && { taskLeaseMs: taskLeaseMs(deps) }),
     address: own.address,
     leaderAddr: leaderAddr ?? null,
@@ -61,6 +57,32 @@ export function modeHealth(deps: ModeHealthDeps): ModeHealth {
   };
 }
 
+function membershipProblem(deps: ModeHealthDeps): HealthProblem | undefined {
+  const [first] = [
+    ...outsiderProblems(deps),
+    ...problemIf("seeking_cluster", deps.waitingFor),
+    ...quorumProblems(deps.view),
+  ];
+  return first;
+}
+
+/** @returns the cause and the remedy, if waiting alone may never give this node a leader */
+export function whyNoElection(deps: ModeHealthDeps): string | undefined {
+  if (isInNoCluster(deps)) return `${NO_CLUSTER}; ${clusterRemedy(deps)}`;
+  const found = membershipProblem(deps);
+  return found && `${found.cause}; ${found.remedy.text}`;
+}
+
+/** The node has no membership, does not look for one, and no leader has contacted it. */
+function isInNoCluster({ view, waitingFor }: ModeHealthDeps): boolean {
+  const isEmpty = view.membership.voters.length === 0 && view.term === 0;
+  return isEmpty && waitingFor === undefined && view.state === "ready";
+}
+
+function clusterRemedy({ own }: ModeHealthDeps): string {
+  return `set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add ${own.id} ${own.address} at an existing cluster`;
+}
+
 /** RA-50: the lease of a sole voter is reported as finite too, because voters can be added. */
 function taskLeaseMs({ view, tickMs, sinceTickMs, electionMs }: ModeHealthDeps): number {
   return Math.max(0, Math.min(electionMs, Math.floor(view.taskLeaseTicks * tickMs - sinceTickMs)));
@@ -68,9 +90,10 @@ function taskLeaseMs({ view, tickMs, sinceTickMs, electionMs }: ModeHealthDeps):
 
 /** DR-21: undefined while the node is finding or joining its cluster. */
 function faultTolerance(
-  { view, own, waitingFor }: ModeHealthDeps,
+  deps: ModeHealthDeps,
   peers: readonly PeerHealth[],
 ): ModeHealth["faultTolerance"] {
+  const { view, own } = deps;
   const voters = view.membership.voters.length;
   const spare = Math.floor((voters - 1) / 2);
   if (spare > 0) {
@@ -84,11 +107,8 @@ function faultTolerance(
   }
   if (voters > 0)
     return { survives: `no loss of a node that votes: it has ${voters} of the 3 voters needed` };
-  if (waitingFor !== undefined || view.term > 0 || view.state !== "ready") return undefined;
-  return {
-    survives: "no loss of a node: this node is in no cluster, and cannot elect a leader",
-    remedy: `set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add ${own.id} ${own.address} at an existing cluster`,
-  };
+  if (!isInNoCluster(deps)) return undefined;
+  return { survives: `no loss of a node: ${NO_CLUSTER}`, remedy: clusterRemedy(deps) };
 }
 
 /** Names the command that adds a node which the cluster does not list. */

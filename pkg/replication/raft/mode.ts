@@ -32,7 +32,14 @@ import {
 import { probeKind } from "./membership/probe-kind.js";
 import { type HeartbeatResponse, type RaftMessage, toAppend } from "./messages.js";
 import type { RaftModeDeps } from "./mode-deps.js";
-import { membersEvent, modeHealth, replicaPosition, silentMs } from "./mode-health.js";
+import {
+  type ModeHealthDeps,
+  membersEvent,
+  modeHealth,
+  replicaPosition,
+  silentMs,
+  whyNoElection,
+} from "./mode-health.js";
 import { RAFT_EVENTS } from "./notes.js";
 import { RaftPeers } from "./peers.js";
 import { recoveredInput } from "./recovered.js";
@@ -306,6 +313,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       membership: this.#membership(),
       self: this.#deps.own.id,
       waitingFor: this.#discovery.reason,
+      obstacle: whyNoElection(this.#healthDeps()),
       retryAfterMs: this.#deps.timing.leaderWaitMs,
       isConnected: (id) => this.#peers.isConnected(id),
     });
@@ -316,10 +324,14 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   }
 
   protected override protocolHealth(): ModeHealth {
+    return modeHealth(this.#healthDeps());
+  }
+
+  #healthDeps(): ModeHealthDeps {
     const state = this.host.state();
     const { own, timing, clock, log } = this.#deps;
     const nowMs = clock.monotonicMs();
-    return modeHealth({
+    return {
       state,
       view: this.core.view(state),
       own,
@@ -333,7 +345,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       electionMs: timing.electionMs,
       sinceTickMs: this.sinceTickMs(),
       leaderSilentMs: silentMs(state, timing),
-    });
+    };
   }
 
   protected override position() {
