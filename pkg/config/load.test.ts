@@ -516,8 +516,11 @@ it.each([
   ["multi_region", "NORNICDB_CLUSTER_REMOTE_REGIONS"],
 ])("the mode %s without other settings first names the launcher and %s", (mode, peers) => {
   const env = { NORNICDB_CLUSTER_MODE: mode };
-  const [first] = sentences(env).split("\n");
+  const [first, second] = sentences(env).split("\n");
   expect(first).toContain(`npx nornic-replication cluster --mode ${mode}`);
-  expect(first).toContain(peers);
+  expect(second).toContain(peers);
+  expect(sentences({ ...env, npm_package_name: "nornic-replication" }).split("\n")[0]).toBe(
+    `NORNICDB_CLUSTER_MODE: to try ${mode} on one machine, run: npm run cluster -- --mode ${mode}`,
+  );
   expect(sentences({ ...env, NORNICDB_CLUSTER_NODE_ID: "n1" })).not.toContain("npx");
 });

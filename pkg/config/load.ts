@@ -121,9 +121,11 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
     const setting = environmentName("cluster.advertise_addr");
     sources.problems.push({ ...about("cluster.advertise_addr", sentence), setting });
   }
-  const hint = sources.problems.length > 0 ? setupHint(values["cluster.mode"], sources) : undefined;
-  if (hint !== undefined) sources.problems.unshift(about("cluster.mode", hint));
-  if (sources.problems.length > 0) throw new ConfigError(sources.problems);
+  if (sources.problems.length > 0) {
+    const hints = setupHints(values["cluster.mode"], sources, options);
+    const first = hints.map((hint) => about("cluster.mode", hint));
+    throw new ConfigError([...first, ...sources.problems]);
+  }
   const logDir =
     origins.get("cluster.data_dir")!.source === "default"
       ? `${values.data_dir.replace(/\/+$/, "")}/replication`
@@ -155,15 +157,19 @@ const PEER_SETTINGS: Readonly<Record<string, SettingName>> = {
  * Explains how to start a cluster if a replicated mode is the only cluster setting. The other
  * problems then concern defaults that the user has never seen.
  */
-function setupHint(mode: string, { given }: Sources): string | undefined {
+function setupHints(mode: string, { given }: Sources, { env }: LoadOptions): readonly string[] {
   const peers = PEER_SETTINGS[mode];
   const clusterSettings = [...given.keys()].filter((name) => name.startsWith("cluster."));
-  if (peers === undefined || clusterSettings.length > 1) return undefined;
-  return (
-    `${mode} needs the addresses of this node and its peers. To try it on one machine, run ` +
-    `"npx nornic-replication cluster --mode ${mode} [SCRIPT]". To deploy it, set ` +
-    `${environmentName(peers)} and the settings below; see docs/operations/deploy.md`
-  );
+  if (peers === undefined || clusterSettings.length > 1) return [];
+  // npm sets this variable for the scripts of a checkout, such as `npm start`.
+  const isCheckout = env?.npm_package_name === "nornic-replication";
+  const launcher = isCheckout
+    ? `npm run cluster -- --mode ${mode}`
+    : `npx nornic-replication cluster --mode ${mode} [SCRIPT]`;
+  return [
+    `to try ${mode} on one machine, run: ${launcher}`,
+    `to deploy it, set ${environmentName(peers)} and the settings below; see docs/operations/deploy.md`,
+  ];
 }
 
 function redact(setting: SettingName, given: string | null): string | null {
