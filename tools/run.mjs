@@ -242,8 +242,9 @@ function runSimulation(args) {
 /** usage: scenario [A | B | C | D | standalone | raft | modes | part of a suite's name] … */
 function runScenarios(args) {
   const environment = { SCENARIO: args.join(" ") };
-  const flags = ["--reporter", "verbose", "--passWithNoTests"];
-  runTool("vitest", ["run", "--project", "scenario*", ...flags], environment);
+  // one-write.test.ts has no suite. Only the release check repeats the suites on other threads.
+  const flags = ["--exclude", "**/one-write.test.ts", "--reporter", "verbose", "--passWithNoTests"];
+  runTool("vitest", ["run", "--project", "scenario", ...flags], environment);
 }
 
 const [name, ...args] = process.argv.slice(2);

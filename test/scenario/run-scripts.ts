@@ -17,6 +17,7 @@ import {
 } from "./script.js";
 
 const SCRIPTS = path.join(path.dirname(fileURLToPath(import.meta.url)), "scripts");
+const FOLDERS = readdirSync(SCRIPTS);
 
 /** Detects hangs only: every wait has its own timeout, and a loaded machine is slow. */
 const SCENARIO_MS_MAX = 180_000;
@@ -58,7 +59,7 @@ export function runScripts(folder: string): void {
 }
 
 function findScripts(): readonly ScriptFile[] {
-  return readdirSync(SCRIPTS).flatMap((folder) =>
+  return FOLDERS.flatMap((folder) =>
     readdirSync(path.join(SCRIPTS, folder))
       .sort()
       .map((file) => {
@@ -72,7 +73,8 @@ function findScripts(): readonly ScriptFile[] {
 function matchesFilter(word: string, { folder, script: { suite } }: ScriptFile): boolean {
   if (/^[A-Da-d]$/.test(word)) return suite.includes(`_${word.toUpperCase()}_`);
   const lower = word.toLowerCase();
-  return folder === lower.replace("_", "-") || suite.toLowerCase().includes(lower);
+  const named = lower.replace("_", "-");
+  return FOLDERS.includes(named) ? folder === named : suite.toLowerCase().includes(lower);
 }
 
 async function runSteps(
