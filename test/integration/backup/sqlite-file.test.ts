@@ -28,7 +28,8 @@ async function backUp(library: typeof sqlite) {
   const file = path.join(scratchDirectory(), "restored.db");
   const restore = (...flags: string[]) =>
     runNode([NORNICCTL, "restore", "--from", url, "--sqlite-file", file, ...flags]);
-  return { file, restore, first: String(index) };
+  const verify = () => runNode([NORNICCTL, "backup", "verify", "--from", url]);
+  return { file, restore, verify, first: String(index) };
 }
 
 function contentOf(file: string): unknown[] {
@@ -41,7 +42,8 @@ function contentOf(file: string): unknown[] {
 }
 
 it("restores a plain SQLite file without the application, and overwrites none", async () => {
-  const { file, restore } = await backUp(sqlite);
+  const { file, restore, verify } = await backUp(sqlite);
+  expect((await verify()).out).toMatch(/replayed +yes\nvalid +yes/);
   expect(await restore()).toMatchObject({ code: 0, err: "" });
   expect((await restore()).err).toContain(`${file} exists`);
   expect(contentOf(file)).toEqual(["t", 1, 2, 3]);
@@ -51,7 +53,9 @@ it(
   "restores a file from a backup of 0.4.0 only up to a function call",
   requires("history"),
   async () => {
-    const { file, restore, first } = await backUp(await importReleased("37652fb", "sqlite"));
+    const released = await importReleased("37652fb", "sqlite");
+    const { file, restore, verify, first } = await backUp(released);
+    expect((await verify()).out).toMatch(/replayed +no: .* transaction function add/);
     expect((await restore()).err).toContain("calls the transaction function add");
     expect(readdirSync(path.dirname(file))).toEqual([]);
     expect(await restore("--position", first)).toMatchObject({ code: 0, err: "" });

@@ -74,20 +74,31 @@ export const isGraphModel = (model: SnapshotOrigin["model"]): model is "graph" |
 
 /** Runs `use` on an empty store in the system's temporary directory, and then deletes the store. */
 export async function withTemporaryStore<T>(
-  { model, clusterId, sizeBytes: bytes = 0 }: SnapshotOrigin,
+  { model, clusterId, sizeBytes }: SnapshotOrigin,
   use: (storage: SqliteStorage) => Promise<T>,
 ): Promise<T> {
   invariant(isGraphModel(model), "only the backup of a graph can be replayed here");
-  requireSpace(nodeFileSystem(), { task: "the copy in TMPDIR", directory: tmpdir(), bytes });
-  const dataDir = mkdtempSync(resolve(tmpdir(), "nornic-backup-"));
-  try {
+  return withTemporaryDirectory(sizeBytes, async (dataDir) => {
     const storage = await OPEN_STORAGE[model](databaseFile({ dataDir }), clusterId);
     try {
       return await use(storage);
     } finally {
       await storage.close();
     }
+  });
+}
+
+/** @param sizeBytes - of the copy that `use` makes in the directory, if it is known */
+export async function withTemporaryDirectory<T>(
+  sizeBytes: number | undefined,
+  use: (directory: string) => Promise<T>,
+): Promise<T> {
+  const bytes = sizeBytes ?? 0;
+  requireSpace(nodeFileSystem(), { task: "the copy in TMPDIR", directory: tmpdir(), bytes });
+  const directory = mkdtempSync(resolve(tmpdir(), "nornic-backup-"));
+  try {
+    return await use(directory);
   } finally {
-    rmSync(dataDir, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }

@@ -4,6 +4,7 @@ import type { Repository } from "../../../../pkg/backup/index.js";
 import { planRecovery, type RecoveryPlan, startOf } from "../../../../pkg/backup/recovery/plan.js";
 import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
 import { chooseHistory } from "../../../../pkg/backup/recovery/target.js";
+import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
 import {
   type Digest,
   damageText,
@@ -14,6 +15,8 @@ import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table, timeText } from "../../output.js";
 import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.js";
+
+const TRIAL = "restore into a spare directory and start the application on it";
 
 export interface VerifyOptions extends BackupOptions {
   readonly latest?: boolean | undefined;
@@ -32,7 +35,8 @@ export function backupVerify(options: VerifyOptions, io: Io): Promise<CommandRes
       planRecovery(history, snapshots[at + 1]?.index ?? end.index, index),
     );
     const { model } = await originOf(plans[0] as RecoveryPlan, repository);
-    const found = await (isGraphModel(model) ? replayAll : readAll)(plans, repository, io);
+    const checkApplication = model === STORED_SQLITE.name ? replayAllSqlite : readAll;
+    const found = await (isGraphModel(model) ? replayAll : checkApplication)(plans, repository, io);
     const segments = new Set(plans.flatMap((plan) => plan.segments)).size;
     const first = (plans[0] as RecoveryPlan).snapshot.index;
     const time = timeText(end.timeMs);
@@ -59,6 +63,20 @@ async function replayAll(plans: readonly RecoveryPlan[], repository: Repository,
   return { nodes, relationships: edges };
 }
 
+async function replayAllSqlite(plans: readonly RecoveryPlan[], repository: Repository, io: Io) {
+  const { verifySqlite } = await import("./verify-sqlite.js");
+  let expected: Digest | undefined;
+  let replayed = "yes";
+  for (const plan of plans) {
+    const { digest, obstacle } = await verifySqlite(plan, repository, expected, io);
+    expected = digest;
+    if (obstacle === undefined) continue;
+    replayed = `no: ${obstacle}; ${TRIAL}`;
+    await readAll([plan], repository, io);
+  }
+  return { replayed };
+}
+
 /** Without the application's code, only the completeness and the checksums can be verified. */
 async function readAll(plans: readonly RecoveryPlan[], repository: Repository, io: Io) {
   for (const plan of plans) {
@@ -68,7 +86,7 @@ async function readAll(plans: readonly RecoveryPlan[], repository: Repository, i
     for await (const _ of snapshot?.chunks() ?? []);
     for await (const _ of segments?.() ?? []);
   }
-  return { replayed: "no: restore into a spare directory and start the application on it" };
+  return { replayed: `no: ${TRIAL}` };
 }
 
 interface Restored {
