@@ -17,6 +17,7 @@ import {
   decodeExecution,
   EXECUTED_COMMAND,
   type Execution,
+  SCHEMA_RELOAD,
   type Step,
 } from "./execution.js";
 import type { TimeZone } from "./time-zone.js";
@@ -167,7 +168,8 @@ export function loggedStatements({
 }: SqliteCommand): readonly (readonly [sql: string, params: SqlParams, ...unknown[]])[] {
   if (body[0] === "sql") return body[1];
   if (body[0] === "statement") return [[body[1], body[2]]];
-  return execution?.transcript?.steps.map((text) => parse(text) as Step) ?? [];
+  const steps = execution?.transcript?.steps.map((text) => parse(text) as Step) ?? [];
+  return steps.filter(([sql]) => !SCHEMA_RELOAD.includes(sql));
 }
 
 function isBody(body: unknown, hasChunk: boolean): body is CommandBody {

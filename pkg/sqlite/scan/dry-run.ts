@@ -60,7 +60,7 @@ function migrateAndCheck(connection: Connection, migrations: readonly string[]):
         migrate(connection, executor, at + 1, script);
         executor.endCommand();
         connection.exec("COMMIT");
-        executor.resetFlags();
+        executor.endTransaction();
         executor.reloadChangedSchema();
       } catch (error) {
         const rejection = toRejection(error);

@@ -48,6 +48,8 @@ export interface StatementInfo {
   /** Set by the caller of a read that wants only its first rows. */
   readonly rowsMax?: number | undefined;
   readonly createsTemporary: boolean;
+  /** Merely compiling CREATE INDEX, as EXPLAIN does, changes SQLite's estimate of a table's size. */
+  readonly mayDefineIndex: boolean;
   /** Set for a statement that the writer does not simply pass to SQLite. */
   readonly maintenance?: "vacuum" | "incremental_vacuum" | "analyze" | "optimize";
   /** The tables that it inserts into or updates. */
@@ -116,7 +118,7 @@ export function checkLasting({ createsTemporary, schemaEdits }: StatementInfo): 
   if (!createsTemporary) return;
   throw notReplicable(
     "a temporary (TEMP) table, view or trigger outside a transaction",
-    "it lasts only until the commit; create it in a transaction, a batch or a migration",
+    "every commit drops such objects; create an ordinary one, or create, use and drop it within one transaction",
   );
 }
 
@@ -171,6 +173,7 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
         ? notReplicable("EXPLAIN in a write", "use query()")
         : (findLocalTable(tokens) ?? findLocalCall(calls)),
     createsTemporary,
+    mayDefineIndex: /^(explain (query plan )?create|create (unique|index))/.test(words),
     legacyError: createsTemporary
       ? needsUpgrade("a temporary (TEMP) object")
       : (findLocalTable(tokens, tokens) ?? legacyZoneError),

@@ -229,6 +229,8 @@ export class Applier {
   #raiseVersion(entry: Entry): Entry {
     const before = formatOf(this.metadata, this.#deps.newestVersion);
     const { format, command = entry } = readLevelEntry(entry, before);
+    // A level's rules for the connection take effect when the next transaction begins.
+    if (format.level !== before.level) this.commit();
     this.metadata.level = format.level;
     this.executor.setLevel(format.level);
     this.metadata.version = format.version;
@@ -370,7 +372,7 @@ export class Applier {
 
   rollBack(): void {
     if (this.connection.inTransaction) this.connection.exec("ROLLBACK");
-    this.executor.resetFlags();
+    this.executor.endTransaction();
     const { changes, lastInsertRowid } = this.metadata;
     this.executor.session = { changes, lastInsertRowid: BigInt(lastInsertRowid) };
   }

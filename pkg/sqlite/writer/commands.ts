@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
-import { invalid, OutcomeMismatch, toRejection } from "../errors.js";
+import { invalid, OutcomeMismatch, type Rejection, toRejection } from "../errors.js";
 import type { Connection } from "../file/connection.js";
 import type { Metadata } from "../file/metadata.js";
 import { changeFlags } from "../format/client-flags.js";
@@ -119,30 +119,23 @@ export function replayCommand(
     return "null";
   }
   const execution = joinTranscript(connection, command.execution as Execution);
-  const { timeMs = 0, checksum, transcript, result = "" } = execution;
-  let problem = "gives other results here";
+  const { timeMs: timestampMs = 0, checksum, transcript, result = "" } = execution;
+  const context = { index, term, requestId, timestampMs, data, expected: undefined, effects: 0 };
+  const failures: Rejection[] = [];
   try {
     if (transcript === undefined) {
-      const context = {
-        index,
-        term,
-        requestId,
-        timestampMs: timeMs,
-        data,
-        expected: undefined,
-        effects: 0,
-      };
-      const own = runCommand(deps, command, context);
+      const own = executor.replaying(failures, () => runCommand(deps, command, context));
       if (crc32(own) === checksum) return own;
-    } else if (
-      asConnection(executor, transcript.state, () => replay(executor, transcript)) === checksum
-    )
-      return result;
+    } else {
+      const run = (): number => executor.replaying(failures, () => replay(executor, transcript));
+      if (asConnection(executor, transcript.state, run) === checksum) return result;
+    }
   } catch (error) {
     const rejection = toRejection(error);
     if (rejection === undefined) throw error;
-    problem = `fails here (${rejection.message})`;
+    failures.push(rejection);
   }
+  const problem = failures[0] ? `fails here (${failures[0].message})` : "gives other results here";
   throw new OutcomeMismatch(entry.index, `succeeded on the leader, but ${problem}`, "statements");
 }
 

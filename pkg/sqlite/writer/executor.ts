@@ -11,7 +11,6 @@ import {
   type Connection,
   defineRegexp,
   type Statement,
-  selectAll,
   selectColumn,
   withWritableSchema,
 } from "../file/connection.js";
@@ -28,7 +27,7 @@ import { ENTRY_LIMITS } from "../limits.js";
 import { callsChanges, countsChanges, needsUpgrade, type StatementInfo } from "../sql/classify.js";
 import { SCHEMA_EDIT_LEVEL } from "../sql/schema-writes.js";
 import { StatementCache } from "../sql/statement-cache.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
+import { tokenize } from "../sql/tokens.js";
 import { checkParams, narrow, type SqlParams } from "../values.js";
 import { createClockGuards, dropClockGuards } from "./clock-guards.js";
 import { EntryFunctions } from "./entry-functions.js";
@@ -36,6 +35,12 @@ import { optimize, publishStatistics, truncateFiles } from "./maintenance.js";
 import { createRowidGuards, dropRowidGuards, STABLE_ROWIDS_LEVEL } from "./rowid-guards.js";
 import { editSchema } from "./schema-edit.js";
 import { SchemaInfo } from "./schema-info.js";
+import {
+  CLEAN_TEMPORARIES_LEVEL,
+  dropTemporaries,
+  resetTemporaryDatabase,
+  type Temporary,
+} from "./temporaries.js";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
 export interface Session {
@@ -58,9 +63,6 @@ interface Prepared {
 
 const CONDITIONAL_DDL = /\bif\s+(not\s+)?exists\b/i;
 const FLAGS = Object.keys(FLAG_DEFAULTS) as Flag[];
-/** A virtual table precedes its shadow tables, and other tables precede those that they reference. */
-const TEMPORARIES = `SELECT type, name FROM temp.sqlite_schema
-  WHERE type <> 'index' AND name NOT GLOB 'sqlite_*' ORDER BY rootpage > 0, rowid DESC`;
 
 const MENTIONS_CHANGES = `SELECT sql FROM main.sqlite_schema WHERE sql LIKE '%changes%'
   UNION ALL SELECT sql FROM temp.sqlite_schema WHERE sql LIKE '%changes%'`;
@@ -90,7 +92,10 @@ export class Executor {
   #hasChangedFlags = false;
   /** The value of `writable_schema`. SQLite's own flag is on only while `editSchema` needs it. */
   #isSchemaWritable = false;
-  #hasTemporaries = false;
+  /** Defined once the current command has created a temporary object. */
+  #temporaries: { readonly callsChanges: boolean } | undefined;
+  /** Defined during `replaying`. */
+  #unexpectedFailures: Rejection[] | undefined;
   /** It stays true, because a rollback can restore dropped guards. */
   #mayHaveClockGuards = false;
 
@@ -106,6 +111,14 @@ export class Executor {
       `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < ?)
        REPLACE INTO _nornic_session SELECT ? FROM n`,
     );
+  }
+
+  get level(): number {
+    return this.#level;
+  }
+
+  get inTransaction(): boolean {
+    return this.#connection.inTransaction;
   }
 
   get schema(): SchemaInfo {
@@ -151,14 +164,20 @@ export class Executor {
     this.#hasChangedSchema = true;
   }
 
+  reloadSchema(): void {
+    this.invalidateSchema();
+    this.#connection.pragma("writable_schema = RESET");
+  }
+
   /**
    * Call between transactions. A schema that was altered in memory can have other statistics, and so
    * other query plans, than the same schema on a node that has restarted.
    */
   reloadChangedSchema(): SchemaInfo {
     if (this.#hasChangedSchema) {
-      this.invalidateSchema();
-      this.#connection.pragma("writable_schema = RESET");
+      if (this.#level >= CLEAN_TEMPORARIES_LEVEL)
+        resetTemporaryDatabase(this.#connection, this.#isInMemory ? "MEMORY" : "DEFAULT");
+      this.reloadSchema();
       this.#hasChangedSchema = false;
     }
     return this.schema;
@@ -168,6 +187,7 @@ export class Executor {
   atomically<T>(work: () => T): T {
     const { hasVirtualTables } = this.schema;
     const { session } = this;
+    const temporaries = this.#temporaries;
     this.#savepoint.run();
     try {
       const result = work();
@@ -177,8 +197,23 @@ export class Executor {
       return result;
     } catch (error) {
       this.session = session;
+      this.#temporaries = temporaries;
       if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK TO work; RELEASE work");
       throw error;
+    }
+  }
+
+  /**
+   * Runs logged work, in which every violation of a constraint is a result that the checksum judges.
+   * After a rolled-back temporary object, releases up to 0.8.0 logged violations that had kept no rows.
+   * @param failures - receives the violations that this release would not have logged
+   */
+  replaying<T>(failures: Rejection[], work: () => T): T {
+    this.#unexpectedFailures = failures;
+    try {
+      return work();
+    } finally {
+      this.#unexpectedFailures = undefined;
     }
   }
 
@@ -219,8 +254,9 @@ export class Executor {
     else this.#connection.exec(pragma);
   }
 
-  /** Call between transactions. */
-  resetFlags(): void {
+  /** Call when a transaction has ended, whether or not it has committed. */
+  endTransaction(): void {
+    this.#temporaries = undefined;
     if (!this.#hasChangedFlags) return;
     for (const flag of FLAGS) this.#connection.exec(`PRAGMA ${flag} = ${FLAG_DEFAULTS[flag]}`);
     this.#isSchemaWritable = false;
@@ -232,19 +268,17 @@ export class Executor {
     if (this.#hasChangedSchema && sql.startsWith("ROLLBACK")) this.invalidateSchema();
   }
 
-  /** Drops the command's temporary objects, which a restart or a snapshot would not restore. */
-  endCommand(): void {
-    if (this.#hasTemporaries) {
+  /** @returns the temporary objects that the command had left, which are now dropped */
+  endCommand(): readonly Temporary[] {
+    let dropped: readonly Temporary[] = [];
+    if (this.#temporaries !== undefined) {
       this.invalidateSchema();
-      for (const { type, name } of selectAll<Record<"type" | "name", string>>(
-        this.#connection,
-        TEMPORARIES,
-      ))
-        this.#connection.exec(`DROP ${type} IF EXISTS temp.${quoteName(name)}`);
-      this.#hasTemporaries = false;
+      dropped = dropTemporaries(this.#connection);
+      this.#temporaries = undefined;
     }
     // A new schema that cannot be inspected must fail this entry, and not all later ones.
     void this.schema;
+    return dropped;
   }
 
   describe({ sql, kind, isReadOnly, writesSchema }: StatementInfo): PackedResult {
@@ -269,6 +303,8 @@ export class Executor {
     try {
       const version = CONDITIONAL_DDL.test(info.sql) ? this.#schemaVersion() : undefined;
       const result = this.#run(info, params, form);
+      if (info.createsTemporary || (info.kind === "ddl" && this.#temporaries !== undefined))
+        this.#temporaries = { callsChanges: info.callsChanges || this.#temporariesCallChanges() };
       if (this.#mayHaveChanged(info, result[0], version)) this.changeCount += 1;
       return result;
     } catch (error) {
@@ -297,10 +333,11 @@ export class Executor {
     else if (info.schemaEdits !== undefined) return this.#runSchemaPragma(info);
     const isDdl = info.kind === "ddl";
     this.#restoreSession(
-      info.callsChanges || (isDdl ? this.#anyObjectCallsChanges() : this.schema.callsChanges),
+      info.callsChanges ||
+        (isDdl ? this.#anyObjectCallsChanges() : this.schema.callsChanges) ||
+        (this.#level >= CLEAN_TEMPORARIES_LEVEL && this.#temporariesCallChanges()),
     );
     if (isDdl) {
-      this.#hasTemporaries ||= info.createsTemporary;
       this.invalidateSchema();
       if (this.#mayHaveClockGuards) dropClockGuards(this.#connection);
     }
@@ -349,22 +386,18 @@ export class Executor {
   /** @returns a result if SQLite may have kept changes, so that replicas repeat the statement */
   #fail(info: StatementInfo, { checkRowids }: Prepared, error: unknown): PackedResult {
     const code = sqliteCodeOf(error);
-    if (code === undefined || toRejection(error) === undefined) throw error;
+    const rejection = toRejection(error);
+    if (code === undefined || rejection === undefined) throw error;
     const { message } = error as Error;
     const session = this.#counters(info);
-    const mayKeep = info.usesFail || this.schema.usesFail || this.#hasTemporaries;
-    if (!mayKeep || !code.startsWith("SQLITE_CONSTRAINT") || !this.#connection.inTransaction)
+    const mayKeep = info.usesFail || this.schema.usesFail || this.#temporaries !== undefined;
+    const isResult = mayKeep || this.#unexpectedFailures !== undefined;
+    if (!isResult || !code.startsWith("SQLITE_CONSTRAINT") || !this.#connection.inTransaction)
       throw new FailedStatement(code, message, { ...session, changes: 0 });
+    if (!mayKeep) this.#unexpectedFailures?.push(rejection);
     checkRowids?.();
     this.session = session;
-    return [
-      session.changes,
-      narrow(session.lastInsertRowid),
-      [],
-      [],
-      [],
-      toRejection(error) as Rejection,
-    ];
+    return [session.changes, narrow(session.lastInsertRowid), [], [], [], rejection];
   }
 
   #step(
@@ -421,9 +454,14 @@ export class Executor {
 
   /** Restoring `changes()` writes that many rows. Between DDL statements, `schema` may not load. */
   #anyObjectCallsChanges(): boolean {
-    if (this.#schema !== undefined && !this.#hasTemporaries) return this.#schema.callsChanges;
+    if (this.#schema !== undefined && this.#temporaries === undefined)
+      return this.#schema.callsChanges;
     const definitions = selectColumn<string>(this.#connection, MENTIONS_CHANGES);
     return definitions.some((sql) => callsChanges(tokenize(sql)));
+  }
+
+  #temporariesCallChanges(): boolean {
+    return this.#temporaries?.callsChanges === true;
   }
 
   /**

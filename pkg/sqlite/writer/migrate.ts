@@ -7,7 +7,7 @@ import type { Executor } from "./executor.js";
 
 /**
  * Applies a migration unless it has been applied. The caller has begun an empty transaction, ends
- * it, and then calls `Executor.resetFlags`.
+ * it, and then calls `Executor.endTransaction`.
  * @returns false if it had been applied
  */
 export function migrate(

@@ -1,14 +1,16 @@
 import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
-import { FailedStatement, invalid } from "../errors.js";
+import { FailedStatement, invalid, toRejection } from "../errors.js";
 import type { PackedResult } from "../format/command.js";
-import type {
-  ConnectionState,
-  Counters,
-  Execution,
-  Flag,
-  Step,
-  Transcript,
+import {
+  type ConnectionState,
+  type Counters,
+  type Execution,
+  type Flag,
+  SCHEMA_RELOAD,
+  SCHEMA_RELOAD_LEVEL,
+  type Step,
+  type Transcript,
 } from "../format/execution.js";
 import { type TimeZone, UTC } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
@@ -16,9 +18,11 @@ import { classify, classifyWrite } from "../sql/classify.js";
 import { hasWritingCall } from "../sql/writing-call.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { Executor } from "./executor.js";
+import { TranscriptSize, transactionTooLarge } from "./transcript-size.js";
 
 /** Connections number their savepoints, so that no name collides with the writer's own. */
 const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;
+const UNWINDS = /^(RELEASE|ROLLBACK TO) /;
 const SET_FLAG = /^PRAGMA (\w+) = (true|false)$/;
 
 /**
@@ -38,13 +42,18 @@ export class Recording {
   readonly transcript: Transcript & { readonly steps: string[] };
   readonly #executor: Executor;
   readonly #zone: TimeZone;
+  /** Undefined for a function, whose steps can span several entries. */
+  readonly #size: TranscriptSize | undefined;
   #ordinal = 0;
+  /** Whether a recorded step has altered the schema in memory since the last `SCHEMA_RELOAD`. */
+  #hasAlteredSchema = false;
   /** What a failed statement has left, until a recorded one takes it to the replicas. */
   #counters: Counters | undefined;
 
   constructor(executor: Executor, seed: string, zone: TimeZone, state?: ConnectionState) {
     this.#zone = zone;
     this.#executor = executor;
+    this.#size = state && new TranscriptSize();
     this.transcript = { seed, state, steps: [] };
     this.isIsolated = state !== undefined && state.toggled.length > 0;
   }
@@ -74,12 +83,17 @@ export class Recording {
     const step: Step = this.#counters ? [...plain, this.#counters] : plain;
     if (info.isReadOnly && !hasWritingCall(sql)) {
       beginStep(executor, this.transcript.seed, step, this.#zone);
-      return executor.read(rowsMax === undefined ? info : { ...info, rowsMax }, params);
+      try {
+        return executor.read(rowsMax === undefined ? info : { ...info, rowsMax }, params);
+      } finally {
+        if (info.mayDefineIndex) this.#reloadSchema();
+      }
     }
     this.isIsolated ||= info.kind !== "dml";
     try {
-      const result = this.#record(step);
+      const result = this.#record(step, this.#admit(step));
       this.#counters = undefined;
+      this.#hasAlteredSchema ||= info.kind === "ddl";
       return result;
     } catch (error) {
       if (error instanceof FailedStatement)
@@ -87,32 +101,68 @@ export class Recording {
           ...error.session,
           lastInsertRowid: String(error.session.lastInsertRowid),
         };
+      const mayDiffer = this.#hasAlteredSchema || info.kind === "ddl";
+      if (mayDiffer && toRejection(error) !== undefined) this.#reloadSchema();
       throw error;
+    }
+  }
+
+  describe(sql: string): PackedResult {
+    const info = classify(sql);
+    try {
+      return this.#executor.describe(info);
+    } finally {
+      if (info.mayDefineIndex) this.#reloadSchema();
     }
   }
 
   control(sql: string): PackedResult {
     if (!SAVEPOINT.test(sql) && !SET_FLAG.test(sql)) throw invalid(`${sql} is no control step`);
     this.isIsolated ||= SET_FLAG.test(sql);
-    return this.#record([sql, [], 0, 0]);
+    const step = controlStep(sql);
+    if (!UNWINDS.test(sql)) return this.#record(step, this.#admit(step));
+    // No limit applies, or a caller that catches the error could commit what it meant to undo.
+    // A repeated ROLLBACK TO has no effect, so the excess is bounded by the number of savepoints.
+    const text = stringify(step);
+    const isRepeated = sql.startsWith("ROLLBACK") && text === this.transcript.steps.at(-1);
+    return isRepeated ? [0, 0] : this.#record(step, text);
   }
 
-  #record(step: Step): PackedResult {
+  /**
+   * Call after a statement that is not recorded may have changed the schema in memory, on which
+   * query plans depend. This node and every replica then continue with the schema of the file.
+   */
+  #reloadSchema(): void {
+    const { inTransaction, level } = this.#executor;
+    if (!inTransaction || (this.#hasAlteredSchema && level < SCHEMA_RELOAD_LEVEL)) return;
+    this.#executor.reloadSchema();
+    if (this.#hasAlteredSchema) for (const sql of SCHEMA_RELOAD) this.#record(controlStep(sql));
+    this.#hasAlteredSchema = false;
+  }
+
+  /** @returns the encoded step, if the limits leave room for it */
+  #admit(step: Step): string {
     const text = stringify(step);
     const chars = this.chars + text.length;
-    if (this.transcript.state && chars > SQLITE_LIMITS.transcriptCharsMax)
-      throw transactionTooLarge();
+    if (this.#size !== undefined && chars > SQLITE_LIMITS.transcriptCharsMax)
+      throw transactionTooLarge("statement", "text", chars);
     if (chars > SQLITE_LIMITS.functionCharsMax) {
       throw new ReplicationError(
         "TOO_LARGE",
         "the statement was not run: the statements and parameters of one function are limited to 1 GiB; split the call",
       );
     }
+    this.#size?.check(text);
+    return text;
+  }
+
+  #record(step: Step, text = stringify(step)): PackedResult {
     const result = runStep(this.#executor, this.transcript, step, {
       zone: this.#zone,
       mayFail: true,
     });
-    this.chars = chars;
+    this.chars += text.length;
+    this.#size?.add(text);
     this.transcript.steps.push(text);
     this.checksum = crc32(stringify(result), this.checksum);
     return result;
@@ -130,11 +180,8 @@ export function replay(executor: Executor, transcript: Transcript): number {
   return checksum;
 }
 
-export function transactionTooLarge(): ReplicationError {
-  return new ReplicationError(
-    "TOO_LARGE",
-    "the write was not applied: the statements and parameters of one transaction are limited to 128 MiB, and to 16 MiB in the log; split it",
-  );
+function controlStep(sql: string): Step {
+  return [sql, [], 0, 0];
 }
 
 function runStep(

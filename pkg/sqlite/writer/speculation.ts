@@ -40,7 +40,7 @@ import {
 import { LOCAL_RULES } from "../format/local-rules.js";
 import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { classify } from "../sql/classify.js";
+import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
@@ -48,9 +48,11 @@ import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
 import { checkResultSize, type Session } from "./executor.js";
 import { isVacuum, tryVacuum } from "./maintenance.js";
 import type { Completion } from "./messages.js";
-import { Recording, replay, transactionTooLarge } from "./recording.js";
+import { Recording, replay } from "./recording.js";
 import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.js";
+import type { Temporary } from "./temporaries.js";
 import { splitTranscript } from "./transcript-parts.js";
+import { transactionTooLarge } from "./transcript-size.js";
 
 /** The other kinds contain no SQL of the application. */
 const EXECUTED_KINDS = ["sql", "statement", "call", "migrate", "commit"];
@@ -103,6 +105,7 @@ export class Speculation {
   #mayBeStale = false;
   /** `Executor.changeCount` before the current command or interactive transaction. */
   #changeCount = 0;
+  readonly #reportedTypes = new Set<Temporary["type"]>();
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -214,17 +217,18 @@ export class Speculation {
     const isolated = isIsolated || undefined;
     const execution = { index: open.commandIndex, checksum, isolated, transcript };
     const chunk = encodeExecution(execution, Buffer.alloc(0));
-    if (chunk.length > COMMAND_DATA_BYTES_MAX) throw transactionTooLarge();
+    if (chunk.length > COMMAND_DATA_BYTES_MAX)
+      throw transactionTooLarge("commit", "entry", chunk.length);
     return Uint8Array.from(chunk);
   }
 
   statement({ id, kind, sql, params, rowsMax }: StatementRequest): StatementResponse {
-    const { connection, executor } = this.#applier;
+    const { connection } = this.#applier;
     if (!LOCAL_RULES.isOwner(this.#transaction?.id, id)) throw lostTransaction();
     const { recording, clockOffsetMs = 0 } = this.#resume();
     try {
       if (kind === "control") return stringify(recording.control(sql));
-      if (kind === "describe") return stringify(executor.describe(classify(sql)));
+      if (kind === "describe") return stringify(recording.describe(sql));
       const timeMs = this.#clock.wallMs() + clockOffsetMs;
       return stringify(recording.run(sql, parse(params) as SqlParams, timeMs, rowsMax));
     } catch (error) {
@@ -323,9 +327,9 @@ export class Speculation {
       this.#parts = [];
       const failure = thrown instanceof FailedBatch ? thrown : this.#toFailure(thrown);
       if (isAlone || recording?.isIsolated) this.discard();
-      const rolledBack = failure instanceof FailedBatch && toRolledBack(proposal, failure);
-      if (rolledBack) return { entry: rolledBack };
-      const { code, message } = failure instanceof FailedBatch ? transactionTooLarge() : failure;
+      const outcome = failure instanceof FailedBatch ? toRolledBack(proposal, failure) : failure;
+      if ("payload" in outcome) return { entry: outcome };
+      const { code, message } = outcome;
       const error = { code, message: message.slice(0, ERROR_CHARS_MAX) };
       return noEffect(entry, { index: entry.index, base, error }, command);
     }
@@ -418,7 +422,7 @@ export class Speculation {
     const { entry, decoded, command, base, timeMs } = proposal;
     const { checksum, isIsolated, transcript, chars = 0 } = effects;
     const { executor } = this.#applier;
-    executor.endCommand();
+    for (const dropped of executor.endCommand()) this.#reportDropped(dropped);
     const isUnchanged = executor.changeCount === this.#changeCount && command.body[0] !== "migrate";
     const execution: Execution = {
       index: entry.index,
@@ -432,19 +436,31 @@ export class Speculation {
       result: transcript && result,
     };
     const { body, data, chunk } = command;
-    const logged =
-      chars > SQLITE_LIMITS.transcriptCharsMax ? undefined : toEntry(entry, execution, data);
-    if (logged === undefined) return this.#split(proposal, execution);
+    // An interactive transaction is not split, because `watch` reads its statements from its entry.
+    const isCall = body[0] === "call";
+    if (isCall && chars > SQLITE_LIMITS.transcriptCharsMax) return this.#split(proposal, execution);
+    const logged = toEntry(entry, execution, data);
+    if (logged instanceof ReplicationError) {
+      if (isCall) return this.#split(proposal, execution);
+      throw logged;
+    }
     const held = { decoded, command: { body, data, chunk, execution }, result };
     return { entry: logged, held, isIsolated };
   }
 
-  /** An interactive transaction is not split, because `watch` reads its statements from its entry. */
+  /** In SQLite the object would last until its connection closes, so the caller may still use it. */
+  #reportDropped({ type, name }: Temporary): void {
+    if (name.startsWith(INTERNAL_PREFIX) || this.#reportedTypes.has(type)) return;
+    this.#reportedTypes.add(type);
+    const text = `[sqlite] The temporary ${type} ${name} was dropped at the end of its transaction`;
+    const hint = `if later statements need it, create an ordinary ${type}; otherwise drop it before the commit`;
+    this.#applier.callbacks.logger.log("warn", "sqlite_temporary_dropped", text, { hint });
+  }
+
   #split({ entry, decoded, command }: Proposal, whole: Execution): Executed {
-    if (command.body[0] !== "call") throw transactionTooLarge();
     const { parts, execution } = splitTranscript(whole, decoded);
     const logged = toEntry(entry, execution, command.data);
-    if (logged === undefined) throw transactionTooLarge();
+    if (logged instanceof ReplicationError) throw logged;
     this.#parts = parts.map((payload, at) => ({
       ...entry,
       index: toLogIndex(entry.index + at),
@@ -488,7 +504,7 @@ function withBody({ data }: SqliteCommand, body: CommandBody): SqliteCommand {
 function toRolledBack(
   { entry, command, base }: Proposal,
   { outcome }: FailedBatch,
-): Entry | undefined {
+): Entry | ReplicationError {
   const transcript = { seed: "", steps: [] };
   const execution = {
     index: entry.index,
@@ -501,14 +517,15 @@ function toRolledBack(
   return toEntry(entry, execution, withBody(command, ["commit", null, ROLLED_BACK]).data);
 }
 
-/** @returns undefined if the entry would be too large */
+/** @returns an error if the entry would be too large */
 function toEntry(
   { term, kind, payload }: Entry,
   execution: Execution,
   command: Buffer,
-): Entry | undefined {
+): Entry | ReplicationError {
   const data = encodeExecution(execution, command);
-  if (data.length > COMMAND_DATA_BYTES_MAX) return undefined;
+  if (data.length > COMMAND_DATA_BYTES_MAX)
+    return transactionTooLarge("commit", "entry", data.length);
   const index = toLogIndex(execution.index);
   return { index, term, kind, payload: replaceCommand(payload, { type: EXECUTED_COMMAND, data }) };
 }

@@ -251,7 +251,7 @@ export class Writer {
     if (this.#connection.inTransaction) this.#connection.exec("ROLLBACK");
     const isFull = error instanceof StateMachineError && error.code === "STORAGE_FULL";
     if (!isFull || !this.#connection.open) return error;
-    this.#applier.executor.resetFlags();
+    this.#applier.executor.endTransaction();
     try {
       this.#connection.pragma("wal_checkpoint(TRUNCATE)");
     } catch {

@@ -276,6 +276,48 @@ it("pins the caller's time zone and the schema edits of level 12", () => {
   expectFixture("application-sqlite-level-12", cases);
 });
 
+/** Runs an interactive transaction on the leader. @returns the entries of its commit */
+function commitOn({ leader, execute }, statements: readonly string[]): readonly Entry[] {
+  const state = { lastInsertRowid: "0", changes: 0, toggled: [] };
+  leader.writer.speculate((one) => {
+    one.begin({ kind: "begin", id: "a", state, waitMs: 0, timeoutMs: 0, requestId: null });
+    for (const sql of statements) one.statement({ kind: "statement", id: "a", sql, params: "[]" });
+  });
+  return execute([command(["commit", 0])], "a");
+}
+
+it("pins the steps that reload the schema after a failed statement", () => {
+  const statements = ["CREATE TABLE t (v NOT NULL)", "INSERT INTO t VALUES (NULL)"];
+  const [entry] = commitOn(executingPair(12), [...statements, ...statements]);
+  expectFixture("application-sqlite-reload", { commit: decodeEntry(entry)?.data ?? "" });
+});
+
+it.each([12, 13])("pins what temporary objects leave and read at level %i", (level) => {
+  const pair = executingPair(level);
+  const { leader, follower, execute } = pair;
+  const cases: Cases = {};
+  const pin = (name: string, entries: readonly Entry[]) => {
+    const results = leader.apply(entries);
+    expect(follower.apply(entries)).toEqual(results);
+    cases[name] = decodeEntry(entries[0])?.data ?? "";
+    return outcomeOf(results[0]);
+  };
+  const columns = "(id INTEGER PRIMARY KEY AUTOINCREMENT, v)";
+  pin("schema", execute([sqlCommand(`CREATE TABLE q ${columns}`, "INSERT INTO q VALUES (5, 0)")]));
+  pin(
+    "commit",
+    commitOn(pair, [
+      `CREATE TEMP TABLE s ${columns}`,
+      "CREATE TEMP VIEW c AS SELECT changes()",
+      "INSERT INTO s (v) VALUES (1), (2)",
+      "UPDATE q SET v = (SELECT * FROM c) RETURNING v",
+    ]),
+  );
+  const update = execute([sqlCommand("UPDATE sqlite_sequence SET seq = 1000 WHERE name = 'q'")]);
+  expect(pin("sequence", update)[0][0]).toBe(level < 13 ? 0 : 1);
+  expectFixture(`application-sqlite-temporaries-${level}`, cases);
+});
+
 it("keeps a command of the largest size within an entry", () => {
   const { data } = sqlCommand("x".repeat(2 ** 24 - sqlCommand("").data.length));
   const encoded = encodeExecution({ index: 1 }, data);

@@ -16,6 +16,7 @@ import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
 import type { Slice } from "../../../pkg/sqlite/scan/checksums.js";
 import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
 import { parse } from "../../../pkg/sqlite/values.js";
+import type { WriterCallbacks } from "../../../pkg/sqlite/writer/callbacks.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
 import type { PlainCommand } from "../../contract/entries.js";
 
@@ -45,7 +46,12 @@ export function outcomeOf(result: ApplyResult): unknown {
 export class Replica {
   file = "";
   modifications = 0;
+  readonly warnings: string[] = [];
   writer: Writer;
+  callFunction: WriterCallbacks["callFunction"] = () => ({
+    code: "STORAGE_FAILED",
+    message: "no function is defined",
+  });
   readonly #home: string;
   #starts = 0;
 
@@ -98,8 +104,8 @@ export class Replica {
       clock: { wallMs: () => Date.UTC(2026, 5), monotonicMs: () => 0 },
       random: { bytes: (count) => Buffer.alloc(count, 9) },
       callbacks: {
-        logger: silentLogger,
-        callFunction: () => ({ code: "STORAGE_FAILED", message: "no function is defined" }),
+        logger: { ...silentLogger, log: (_level, _event, text) => void this.warnings.push(text) },
+        callFunction: (call, execute) => this.callFunction(call, execute),
         withoutReaders: (replace) => replace(),
         onModified: () => {
           this.modifications += 1;

@@ -1,0 +1,166 @@
+import { createCipheriv } from "node:crypto";
+import { expect, it, onTestFinished } from "vitest";
+import { Entries } from "../../../test/contract/entries.js";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
+import { decodeEntry } from "../../state-machine/decode-entry.js";
+import { selectColumn, withConnection } from "../file/connection.js";
+import { decodeCommand, loggedStatements } from "../format/command.js";
+import { SQLITE_LIMITS } from "../limits.js";
+import { stringify } from "../values.js";
+
+const STATE = { lastInsertRowid: "0", changes: 0, toggled: [] };
+const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);
+  INSERT INTO t (v) VALUES (0); CREATE TABLE blobs (v);
+  CREATE TABLE a (x); CREATE INDEX ax ON a (x); INSERT INTO a VALUES (1), (2);
+  CREATE TABLE b (y); INSERT INTO b VALUES (3), (4), (5); ANALYZE; CREATE TABLE o (v)`;
+const DUPLICATE = "INSERT INTO t (v) VALUES (0)";
+const JOIN = "INSERT INTO o SELECT x || y FROM a, b";
+
+/** A leader that runs transactions, and a follower that only replays its log. */
+function pairAt(level: number) {
+  const [leader, follower] = [new Replica(), new Replica()];
+  const next = () => new Entries(leader.writer.status().position.index);
+  const apply = (entries) => {
+    const results = leader.apply(entries);
+    expect(follower.apply(entries)).toEqual(results);
+    return { entry: entries[0], outcome: results.map(outcomeOf)[0] };
+  };
+  const execute = (one, transaction?: string) =>
+    apply(leader.writer.speculate((work) => work.execute([next().plain(one)], transaction)));
+  for (const replica of [leader, follower]) onTestFinished(() => replica.destroy());
+  apply([next().level(level)]);
+  execute(command(["migrate", 1, SCHEMA]));
+  const run = (sql: string, params = [], kind = /s0$/.test(sql) ? "control" : "statement") =>
+    leader.writer.speculate((one) =>
+      one.statement({ kind, id: "a", sql, params: stringify(params) }),
+    );
+  return {
+    leader,
+    follower,
+    execute,
+    run,
+    raise: (to: number) => apply([next().level(to)]),
+    begin(...statements: string[]) {
+      const request = { id: "a", state: STATE, waitMs: 0, timeoutMs: 0, requestId: null };
+      leader.writer.speculate((one) => one.begin({ kind: "begin", ...request }));
+      for (const sql of statements) run(sql);
+    },
+    commit: () => execute(command(["commit", 0]), "a"),
+    column: (sql: string) =>
+      [leader, follower].map(({ file }) => withConnection(file, (one) => selectColumn(one, sql))),
+  };
+}
+
+/** Incompressible, and the same in every run. */
+function noise() {
+  const cipher = createCipheriv("aes-128-ctr", Buffer.alloc(16), Buffer.alloc(16));
+  return (bytes: number): Buffer => cipher.update(Buffer.alloc(bytes));
+}
+
+it.each([
+  ["was rolled back", "CREATE TEMP TABLE s (v)"],
+  ["could not be created", "CREATE TEMP TABLE s AS SELECT json('{')"],
+])("does not log a violation as a result after a temporary table that %s", (_, create) => {
+  const { leader, begin, run, execute } = pairAt(12);
+  begin(create);
+  if (create.includes("json")) expect(run(DUPLICATE).code).toBe("CONSTRAINT_VIOLATED");
+  leader.writer.discard();
+  const { outcome } = execute(command(["statement", DUPLICATE, [], STATE]));
+  expect(outcome).toMatch(/^SQLITE_CONSTRAINT_UNIQUE/);
+});
+
+it.each([
+  ["a failed write", DUPLICATE, "statement"],
+  ["a failed CREATE INDEX", "CREATE UNIQUE INDEX same ON b (0 * y)", "statement"],
+  ["EXPLAIN CREATE INDEX", "EXPLAIN CREATE INDEX yb ON b (y)", "statement"],
+  ["a CREATE INDEX that is only compiled", "CREATE INDEX yb ON b (y)", "describe"],
+])("joins in the same order on every replica after %s", (_, sql, kind) => {
+  for (const isDropCommitted of [false, true]) {
+    const { begin, run, commit, execute, column } = pairAt(12);
+    if (isDropCommitted) execute(sqlCommand("DROP INDEX ax"));
+    begin("DROP INDEX IF EXISTS ax");
+    run(sql, [], kind);
+    run(JOIN);
+    const { type, data } = decodeEntry(commit().entry);
+    expect(loggedStatements(decodeCommand(type, data)).map(([one]) => one)).toEqual([
+      "DROP INDEX IF EXISTS ax",
+      JOIN,
+    ]);
+    const [own, replayed] = column("SELECT v FROM o ORDER BY rowid");
+    expect(replayed).toEqual(own);
+  }
+});
+
+it.each([12, 13])(
+  "removes at level 13 the sqlite_sequence of a temporary table of level %i",
+  (level) => {
+    const { follower, begin, commit, execute, raise, column } = pairAt(level);
+    begin("CREATE TEMP TABLE s (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    commit();
+    raise(13);
+    follower.restart();
+    execute(sqlCommand("UPDATE sqlite_sequence SET seq = 1000", "INSERT INTO t (v) VALUES (1)"));
+    expect(column("SELECT max(id) FROM t")).toEqual([[1001], [1001]]);
+  },
+);
+
+it("warns once of a temporary object that its transaction has not dropped", () => {
+  const { leader, begin, commit } = pairAt(12);
+  const trigger = "CREATE TEMP TRIGGER audit AFTER INSERT ON t BEGIN SELECT 1; END";
+  for (const _ of [1, 2]) {
+    begin("CREATE TEMP TABLE staged (v)", trigger, "DROP TABLE staged");
+    expect(commit().outcome).toBe(0);
+  }
+  expect(leader.warnings).toEqual([expect.stringContaining("temporary trigger audit was dropped")]);
+});
+
+it("rolls back to a savepoint in a transaction that has reached its limit", () => {
+  const { transcriptCharsMax } = SQLITE_LIMITS;
+  onTestFinished(() => void Object.assign(SQLITE_LIMITS, { transcriptCharsMax }));
+  Object.assign(SQLITE_LIMITS, { transcriptCharsMax: 1_000 });
+  const { begin, run, commit, column } = pairAt(12);
+  begin("INSERT INTO o VALUES ('outer')", "SAVEPOINT s0");
+  const refusals = [];
+  // Leaves no room for a further step.
+  for (let length = 1_000; length > 0; length -= 1)
+    refusals.push(run("INSERT INTO o VALUES (?)", ["x".repeat(length)]).message);
+  expect(refusals).toContain(undefined);
+  expect(refusals.at(-1)).toMatch(/was not run.* before compression.*split it/);
+  for (const sql of ["ROLLBACK TO s0", "ROLLBACK TO s0", "RELEASE s0"])
+    expect(run(sql)).toBe("[0,0]");
+  expect(commit().outcome).toBe(0);
+  expect(column("SELECT v FROM o")).toEqual([["outer"], ["outer"]]);
+});
+
+it("refuses the large statement with which a transaction exceeds an entry, and commits the rest", () => {
+  const { begin, run, commit, column } = pairAt(12);
+  const bytes = noise();
+  begin();
+  const responses = Array.from({ length: 17 }, () =>
+    run("INSERT INTO blobs VALUES (?)", [bytes(1e6)]),
+  );
+  expect(responses.at(-1)).toMatchObject({
+    code: "TOO_LARGE",
+    message: expect.stringMatching(/not run.* 1[67]\.\d+ MiB in the log.* limit is 16 MiB: split/),
+    hasEnded: false,
+  });
+  expect(commit().outcome).toBe(0);
+  expect(column("SELECT count(*) FROM blobs")).toEqual([[16], [16]]);
+});
+
+it("refuses a small statement only when the commit would fail, and soon after that", () => {
+  const { leader, begin, run, commit } = pairAt(12);
+  const insert = (rows: number): number => {
+    const bytes = noise();
+    begin();
+    for (let row = 0; row < rows; row += 1)
+      if (run("INSERT INTO blobs VALUES (?)", [bytes(2_000)]).code === "TOO_LARGE") return row;
+    return rows;
+  };
+  const accepted = insert(10_000);
+  expect(accepted).toBeLessThan(10_000);
+  const [, mib] = /rolled back.* (16\.\d+) MiB in the log.* limit is 16 MiB/.exec(commit().outcome);
+  expect(Number(mib)).toBeLessThan(16.1);
+  insert(accepted - 50);
+  expect(leader.writer.speculate((one) => one.takeTranscript()).length).toBeLessThan(2 ** 24);
+});
