@@ -17,6 +17,7 @@ import type { HaInput } from "./core/effects.js";
 import { isLeavingInSyncSet } from "./core/standby/wal-receiver.js";
 import type { HaState } from "./core/state.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
+import { HeldWrites } from "./held-writes.js";
 import { LeaseKeeper } from "./lease-keeper.js";
 import type { HaHeartbeatResponse } from "./messages.js";
 import { HaMetrics } from "./metrics.js";
@@ -46,6 +47,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   readonly #peers: HaPeers;
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
+  readonly #heldWrites: HeldWrites;
   readonly #applied: AppliedWaits;
   readonly #metrics: HaMetrics;
   #probeMs: number;
@@ -65,16 +67,14 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.#peers = this.#openPeers();
     this.#streamer = this.#openStreamer();
     this.#lease = this.#openLease();
+    this.#heldWrites = this.#openHeldWrites();
     this.router = new HaRouter({
       ...this.routing(),
       view: () => deps.core.view(this.host.state()),
       isExtended: (id) => this.#peers.isExtended(id),
       isConnected: (id) => this.#peers.isConnected(id),
       withLeader: (error) => this.#names.toLeader(error),
-      append: (writes) => {
-        this.append(writes);
-        this.#streamer.flushFor(writes);
-      },
+      append: (writes) => this.#heldWrites.admit(writes),
       requestIndex: (callback) => this.submitRequest({ kind: "read" }, callback),
       replicas: () => this.otherMembers(),
     });
@@ -100,6 +100,25 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       onUnreachable: (peer) => this.input({ kind: "unreachable", peer }),
       onGone: (peer) => this.input({ kind: "gone", peer }),
       onRequest: (from, message) => this.handleRequest(from, message),
+    });
+  }
+
+  #openHeldWrites(): HeldWrites {
+    const { clock, core, timing } = this.#deps;
+    return new HeldWrites({
+      clock,
+      holdMs: timing.leaderWaitMs,
+      lacksStandby: () => core.view(this.host.state()).refusal?.code === "NO_STANDBY",
+      expectsStandby: () => {
+        const { lead, now } = this.host.state();
+        for (const { stopping, lastContactAt } of lead?.peers.values() ?? [])
+          if (stopping && (now - lastContactAt) * timing.tickMs < timing.callTimeoutMs) return true;
+        return false;
+      },
+      append: (writes) => {
+        this.append(writes);
+        this.#streamer.flushFor(writes);
+      },
     });
   }
 
@@ -264,6 +283,11 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.submitRequest({ kind: "switchover", target: to ?? null, isApplyStalled: true }, () => {});
   }
 
+  override expire(calls: ReadonlySet<number>): void {
+    this.#heldWrites.release(calls);
+    super.expire(calls);
+  }
+
   override stepped(): void {
     this.#applied.release();
     this.router.followPrimary();
@@ -309,6 +333,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   /** On shutdown, waits for the primary's switchover, or for the standby to leave the in-sync set. */
   override async leaving(): Promise<void> {
+    this.#heldWrites.release();
     this.router.close();
     await this.waitForSuccessor(() => {
       // Closing the connection would discard the request, and the standby would await the lease.
@@ -394,6 +419,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override onTick(nowMs: number): void {
+    this.#heldWrites.release();
     this.router.retry();
     if (nowMs - this.#probeMs < this.#deps.timing.probeMs) return;
     this.#probeMs = nowMs;

@@ -1,5 +1,7 @@
 import { describe, expect, it } from "vitest";
+import { NO_POSITION } from "../../../pkg/base/index.js";
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import { create, cutOff, elapsedMs, pairSettings, startPair, startRaft } from "./deployments.js";
 
@@ -31,12 +33,6 @@ describe("HA-48 a standby that stops cleanly", () => {
     expect(await stopAndWriteMs(await startPair(settings), "b", "a")).toBeLessThan(PAUSE_MS_MAX);
   });
 
-  it("leaves `sync` strict", async () => {
-    const nodes = await startPair({ HA_SYNC_MODE: "sync" });
-    expect(await elapsedMs(nodes, stop(nodes, "b"))).toBeLessThan(PAUSE_MS_MAX);
-    expect(await nodes.run(create(nodes, "a", "k"))).toMatch(/NO_STANDBY|COMMIT_UNKNOWN/);
-  });
-
   it("can take over as soon as it has returned", async () => {
     const nodes = await startPair();
     await stopAndWriteMs(nodes, "b", "a");
@@ -52,6 +48,73 @@ describe("HA-48 a standby that stops cleanly", () => {
     const nodes = await startPair();
     const work = [create(nodes, "a", "k"), stop(nodes, "a"), stop(nodes, "b")];
     expect(await elapsedMs(nodes, Promise.all(work))).toBeLessThan(1_000);
+  });
+});
+
+describe.each([
+  { HA_SYNC_MODE: "sync" },
+  { HA_SYNC_MODE: "sync", HA_SYNC_FALLBACK: "async:30s" },
+  { HA_SYNC_MODE: "sync", HA_ARBITER: "peer", ...THREE_NODES },
+  { HA_SYNC_MODE: "semi_sync", HA_ARBITER: "peer" },
+])("HA-50 when a standby that writes need stops cleanly: %o", (settings) => {
+  const restart = (nodes: ConfiguredNodes) =>
+    nodes.start(["b"], { ...pairSettings(settings), HA_ROLE: "standby" });
+
+  /** Writes every 5 ms while `b` stops, and then every 250 ms. Returns the results by key. */
+  async function writeAcrossStop(nodes: ConfiguredNodes, durationMs: number) {
+    const writes = new Map<string, Promise<string>>();
+    const writeEvery = async (intervalMs: number, count: number) => {
+      for (let at = 0; at < count; at += 1) {
+        const key = `k${writes.size}`;
+        writes.set(key, create(nodes, "a", key));
+        await nodes.time.advance(intervalMs);
+      }
+    };
+    await writeEvery(5, 5);
+    let hasExited = false;
+    void stop(nodes, "b").then(() => (hasExited = true));
+    await writeEvery(5, 40);
+    expect(hasExited).toBe(true);
+    await writeEvery(250, durationMs / 250);
+    return writes;
+  }
+
+  it("every write is either acknowledged, or refused and never applied", async () => {
+    const nodes = await startPair(settings);
+    const writes = await writeAcrossStop(nodes, 4_000);
+    const results = await nodes.run(Promise.all(writes.values()));
+    expect([...new Set(results)]).toEqual(["ok", "NO_STANDBY"]);
+    await restart(nodes);
+    await nodes.time.advance(2_000);
+    expect(await nodes.run(create(nodes, "a", "after"))).toBe("ok");
+    const applied = await Promise.all([...writes.keys()].map((key) => nodes.has("a", key)));
+    expect(applied).toEqual(results.map((result) => result === "ok"));
+  });
+
+  it("a quick restart fails no write, and keeps their order", async () => {
+    const nodes = await startPair(settings);
+    const writes = await writeAcrossStop(nodes, 1_500);
+    await restart(nodes);
+    expect([...new Set(await nodes.run(Promise.all(writes.values())))]).toEqual(["ok"]);
+    const { storage } = nodes.node("a");
+    const stored = await Promise.all(
+      [...writes.keys()].map((key) => storage.getNode(key, NO_POSITION)),
+    );
+    const versions = stored.map(({ version }) => version);
+    expect(versions).toEqual(versions.toSorted((x, y) => x - y));
+  });
+
+  it("a held write is refused at its own timeout, and when the primary stops", async () => {
+    const nodes = await startPair(settings);
+    await nodes.run(stop(nodes, "b"));
+    const command = encodeOperations([{ op: "put_node", id: "short" }]);
+    const short = nodes.node("a").replicator.apply(command, { timeoutMs: 300 });
+    const refused = expect(short).rejects.toMatchObject({ code: "NO_STANDBY" });
+    expect(await elapsedMs(nodes, refused)).toBeCloseTo(300, -2);
+    const held = create(nodes, "a", "held");
+    await nodes.time.advance(100);
+    expect(await elapsedMs(nodes, stop(nodes, "a"))).toBeLessThan(PAUSE_MS_MAX);
+    expect(await held).toBe("SHUTTING_DOWN");
   });
 });
 

@@ -9,6 +9,8 @@ import {
 import type { HaHeartbeatResponse, WalAck } from "../messages.js";
 import { epochTableOf } from "./epoch-table.js";
 import { coversEarlierEpochs, definitelyInSync, hasAuthority } from "./failover/authority.js";
+import { stopsInSync } from "./failover/standby-contact.js";
+import { noStandbyRefusal } from "./no-standby.js";
 import { replicateTo } from "./replication.js";
 import { newStandbyProgress } from "./standby-progress.js";
 import type { StandbyProgress } from "./state.js";
@@ -40,11 +42,20 @@ export function sendHeartbeat(turn: Turn, to: NodeId): void {
     last: lastPosition(s.log) ?? NO_POSITION,
     commit: s.hard.commit,
     authority: hasAuthority(turn),
-    inSync: ready && definitelyInSync(turn).includes(to),
+    inSync: ready && definitelyInSync(turn).includes(to) && !mayExit(turn, to),
     disk: peer.disk,
     table: peer.aligned ? null : epochTableOf(s.log, options.limits.tableRunsMax, s.applied),
     promiseMs: options.ticks.ttlTicks * (options.tickMs ?? 10),
   });
+}
+
+/**
+ * HA-50: whether a stopping standby that stays in the set has acknowledged the last write that needs
+ * it. A standby of any release exits when a heartbeat reports it as not in sync.
+ */
+function mayExit(turn: Turn, id: NodeId): boolean {
+  if (!stopsInSync(turn, id)) return false;
+  return turn.s.hard.commit === turn.s.log.last || noStandbyRefusal(turn) === undefined;
 }
 
 /**
@@ -66,7 +77,8 @@ export function onHeartbeatResponse(turn: Turn, from: NodeId, response: HaHeartb
   recordPositions(turn, from, response);
   const now = leadershipOf(turn).peers.get(from) as StandbyProgress;
   // A standby that returns from a clean stop needs the epoch table before it can rejoin.
-  if (peer.stopping && response.stopping !== true) sendHeartbeat(turn, from);
+  const hasReturned = peer.stopping && response.stopping !== true;
+  if (hasReturned || (!peer.stopping && mayExit(turn, from))) sendHeartbeat(turn, from);
   if (!now.aligned) return;
   const round = { at: response.at, verified: response.received };
   const { heartbeatTicks } = turn.options.ticks;

@@ -1,4 +1,5 @@
 import { holdsLease, peersOf, possiblyInSync } from "./failover/authority.js";
+import { stopsInSync } from "./failover/standby-contact.js";
 import type { Turn } from "./turn.js";
 
 /**
@@ -11,7 +12,12 @@ export function noStandbyRefusal(
   const { s, options } = turn;
   const { syncMode, ticks } = options;
   if (s.lead === null || syncMode === "async") return undefined;
-  const peers = peersOf(turn, possiblyInSync(turn));
+  const ids = possiblyInSync(turn);
+  const peers = peersOf(turn, ids);
+  // HA-50: a write needs every standby of the set in `sync`, and one of them in `semi_sync`.
+  const stopped = ids.filter((id) => stopsInSync(turn, id)).length;
+  if (stopped > 0 && (syncMode === "sync" || stopped === ids.length))
+    return { code: "NO_STANDBY", reason: "a standby that must have every write was stopped" };
   // HA-7: in `semi_sync`, writes wait for a silent standby until it is dropped.
   const silenceTicks = syncMode === "semi_sync" ? ticks.lostTicks : ticks.contactTicks;
   const inContact = peers.filter(({ lastContactAt }) => s.now - lastContactAt < silenceTicks);

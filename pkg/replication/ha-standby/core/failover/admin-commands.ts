@@ -15,11 +15,11 @@ import {
   isArbiterUnreachable,
   possiblyInSync,
 } from "./authority.js";
-import { isReplicating } from "./in-sync.js";
 import { renewLease } from "./lease.js";
 import { AUTOMATIC, startPromotion } from "./promotion.js";
 import { ARBITER_UNREACHABLE, isAutomatic, isReady } from "./promotion-reason.js";
 import { releaseLease, stepDown } from "./roles.js";
+import { isReplicating } from "./standby-contact.js";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

@@ -78,18 +78,14 @@ export function onHeartbeat(turn: Turn, from: NodeId, message: HaHeartbeat): voi
 }
 
 /**
- * HA-48: tells the primary that this standby is stopping. If the primary may continue without it,
- * the standby keeps acknowledging writes until it has left the in-sync set.
+ * HA-48: tells the primary that this standby is stopping. The standby keeps acknowledging writes
+ * until the primary no longer reports it as in sync.
  */
 export function announceStop(turn: Turn): void {
   const { s, options } = turn;
   if (s.follow?.epoch !== s.hard.term) return;
   sendStatus(turn, s.follow.primary, { at: 0, round: 0 }, false);
-  const { arbiter, policy, syncMode, peers, ticks } = options;
-  const hasSubstitute = arbiter === "lease" && peers.length > 1;
-  if (arbiter === "peer" && policy === "consistency") return;
-  if (syncMode === "sync" && ticks.fallbackTicks === null && !hasSubstitute) return;
-  s.leaveDeadline = s.now + ticks.fenceTicks;
+  s.leaveDeadline = s.now + options.ticks.fenceTicks;
 }
 
 /** HA-48: whether a stopping standby still waits to be removed from the in-sync set. */
