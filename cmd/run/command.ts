@@ -21,6 +21,11 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(HELP);
     return EXIT.ok;
   }
+  if (process.platform === "win32")
+    return fail(
+      EXIT.configuration,
+      "run is not supported on Windows, because it needs Unix sockets and process groups. Use WSL or a container, or start a single process with node --require nornic-replication/register",
+    );
   try {
     const settings = applicationSettings(process.env);
     if (options.isOnce) return await runOnce(options, settings);

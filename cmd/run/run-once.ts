@@ -39,7 +39,7 @@ export async function runOnce(
       setTimeout(kill, stopTimeoutMs);
     },
   });
-  const processes = startCommand(command, clientEnvironment(settings));
+  const processes = startCommand(command, clientEnvironment(settings), { isAttached: true });
   const exit = await processes.exited;
   setTimeout(kill, stopTimeoutMs);
   await processes.gone;

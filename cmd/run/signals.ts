@@ -1,4 +1,5 @@
 import type { StopSignal } from "../../pkg/supervisor/core/state.js";
+import { whenNpmShellEnds } from "./npm-shell.js";
 
 /** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
 const DUPLICATE_SIGNAL_MS = 1_000;
@@ -21,6 +22,7 @@ export function handleSignals({ stop, kill, forward }: SignalHandlers): void {
     } else if (performance.now() - firstMs > DUPLICATE_SIGNAL_MS) kill();
   };
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => onStop(signal));
+  whenNpmShellEnds(() => firstMs === undefined && onStop("SIGTERM"));
   // With a terminal, SIGHUP means that it was closed. Otherwise it usually requests a reload.
   const hasTerminal = process.stderr.isTTY;
   for (const signal of FORWARDED)

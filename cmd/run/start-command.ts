@@ -1,13 +1,22 @@
-import { type ProcessExit, ProcessGroup } from "../../pkg/runtime/node/process-group.js";
+import {
+  type ProcessExit,
+  ProcessGroup,
+  type ProcessGroupOptions,
+} from "../../pkg/runtime/node/process-group.js";
 import { withPreload } from "./preload-option.js";
 
 /** Starts the command with the preload, which every Node.js process below it inherits. */
 export function startCommand(
   command: readonly string[],
   variables: Readonly<Record<string, string>>,
+  options?: ProcessGroupOptions,
 ): ProcessGroup {
   const env = { ...process.env, ...variables };
-  return new ProcessGroup(command, { ...env, NODE_OPTIONS: withPreload(env.NODE_OPTIONS) });
+  return new ProcessGroup(
+    command,
+    { ...env, NODE_OPTIONS: withPreload(env.NODE_OPTIONS) },
+    options,
+  );
 }
 
 /** Continues a sentence whose subject is the command. */

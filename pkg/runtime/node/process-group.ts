@@ -1,119 +1,187 @@
-/** A command and its descendants, in a process group of their own. */
+/** A command and its descendants, except for daemons, which start a session of their own. */
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
 import type { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
+import { OWNER_VARIABLE } from "./group-owner.js";
+import {
+  hasInEnvironment,
+  isInForeground,
+  listProcesses,
+  ownStatus,
+  type ProcessStatus,
+  sendSignal,
+} from "./processes.js";
+import { applicationBelow, isStoppedByParent } from "./signal-recipients.js";
 
 const POLL_MS = 25;
 /** A killed process runs no further code, but one in uninterruptible I/O can linger. */
 const KILLED_WAIT_MS = 1_000;
-/** Windows has no process groups, so only the first process is signalled there. */
-const HAS_GROUPS = process.platform !== "win32";
+const TERMINAL_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGWINCH"];
 
 export type ProcessExit =
   | { readonly code: number }
   | { readonly signal: NodeJS.Signals }
   | { readonly error: NodeJS.ErrnoException };
 
+export interface ProcessGroupOptions {
+  /** The command is an ordinary child, with this process's terminal, instead of a new session. */
+  readonly isAttached?: boolean;
+}
+
 export class ProcessGroup {
   /** Resolves when the first process has exited, or could not be started. */
   readonly exited: Promise<ProcessExit>;
   /** Resolves after `exited`, when no process is left. The remaining ones get SIGTERM. */
   readonly gone: Promise<void>;
+  readonly #mark = randomUUID();
+  readonly #isAttached: boolean;
   #child: ChildProcess | undefined;
   #killedAtMs = Number.POSITIVE_INFINITY;
   #isInterrupted = false;
+  #isSuspended = false;
   #isGone = false;
 
-  constructor([program = "", ...args]: readonly string[], variables: NodeJS.ProcessEnv) {
-    const mark = randomUUID();
-    const watcher = HAS_GROUPS ? startWatcher(mark) : undefined;
-    const env = { ...variables, NORNIC_PROCESS_GROUP: mark };
+  constructor(
+    [program = "", ...args]: readonly string[],
+    variables: NodeJS.ProcessEnv,
+    { isAttached = false }: ProcessGroupOptions = {},
+  ) {
+    this.#isAttached = isAttached;
+    const watcher = startWatcher(this.#mark);
+    const owner = isAttached ? {} : { [OWNER_VARIABLE]: `${process.pid}` };
+    const env = { ...variables, ...owner, NORNIC_PROCESS_GROUP: this.#mark };
+    if (!isAttached) process.on("SIGTSTP", this.#onTerminalStop);
     this.exited = new Promise<ProcessExit>((resolve, reject) => {
-      this.#child = spawn(program, args, { env, stdio: "inherit", detached: HAS_GROUPS })
+      this.#child = spawn(program, args, { env, stdio: "inherit", detached: !isAttached })
         .on("error", reject)
         .on("exit", (code, signal) => resolve(signal === null ? { code: code ?? 1 } : { signal }));
     }).catch((error: NodeJS.ErrnoException) => ({ error }));
     const pid = this.#child?.pid;
-    if (pid !== undefined) watcher?.write(`${pid}\n`);
-    this.gone = this.exited.then(() => this.#awaitOthers()).then(() => void watcher?.end("\n"));
+    if (pid !== undefined) watcher?.write(`${isAttached ? pid : -pid} ${this.#session() ?? ""}\n`);
+    this.gone = this.exited.then(async () => {
+      await this.#awaitOthers();
+      this.#isGone = true;
+      process.off("SIGTSTP", this.#onTerminalStop);
+      watcher?.end("\n");
+    });
+  }
+
+  /** The processes that have not ended; undefined without `/proc`. */
+  pids(): number[] | undefined {
+    return this.#processes()?.map(({ pid }) => pid);
   }
 
   /**
-   * SIGINT reaches every process, as from a terminal, and so do SIGKILL, SIGSTOP and SIGCONT. Other
-   * signals reach only the first: a wrapper such as npm forwards them, and many programs exit at once
-   * at a second SIGTERM. Windows cannot suspend a process.
+   * SIGKILL, SIGSTOP and SIGCONT reach every process, and SIGINT those that a terminal would signal.
+   * SIGTERM reaches only the first: a wrapper such as npm forwards it, and many programs exit at once
+   * at a second one. Any other signal goes to the application.
    */
   signal(signal: NodeJS.Signals): void {
+    const pid = this.#child?.pid;
     if (signal === "SIGKILL") this.#killedAtMs = Math.min(this.#killedAtMs, performance.now());
+    if (signal === "SIGSTOP" || signal === "SIGCONT") this.#isSuspended = signal === "SIGSTOP";
     this.#isInterrupted ||= signal === "SIGINT";
-    if (signal === "SIGSTOP" || signal === "SIGCONT") this.#signalAll(signal);
-    else if (HAS_GROUPS && (signal === "SIGINT" || signal === "SIGKILL")) this.#signalAll(signal);
-    else this.#child?.kill(signal);
+    // The terminal has already sent it to the command.
+    if (this.#isAttached && TERMINAL_SIGNALS.includes(signal) && isInForeground()) return;
+    if (["SIGKILL", "SIGSTOP", "SIGCONT", "SIGINT"].includes(signal)) this.#signalAll(signal);
+    else if (signal === "SIGTERM") this.#child?.kill(signal);
+    else if (pid !== undefined && this.#isFirstRunning())
+      for (const one of applicationBelow(pid, this.#processes() ?? [], signal))
+        sendSignal(one, signal);
+  }
+
+  /** Ctrl-Z does not reach another session. */
+  readonly #onTerminalStop = (): void => {
+    this.#signalAll("SIGSTOP");
+    // Without the handler, the call returns when this process is continued.
+    process.off("SIGTSTP", this.#onTerminalStop).kill(process.pid, "SIGTSTP");
+    process.on("SIGTSTP", this.#onTerminalStop);
+    if (!this.#isSuspended) this.#signalAll("SIGCONT");
+  };
+
+  #isFirstRunning(): boolean {
+    return this.#child?.exitCode === null && this.#child.signalCode === null;
   }
 
   async #awaitOthers(): Promise<void> {
-    if (!this.#isInterrupted) this.#signalAll("SIGTERM");
-    while (this.#hasProcesses() && performance.now() < this.#killedAtMs + KILLED_WAIT_MS)
+    let processes = this.#processes();
+    // Later processes belong to a shutdown that has begun.
+    const unsignalled = new Set(this.#isInterrupted ? [] : processes?.map(({ pid }) => pid));
+    if (processes === undefined && !this.#isInterrupted) this.#signalGroup("SIGTERM");
+    while (processes === undefined ? this.#signalGroup(0) : processes.length > 0) {
+      if (performance.now() >= this.#killedAtMs + KILLED_WAIT_MS) return;
+      const due = processes?.filter(
+        (one, _, all) => unsignalled.has(one.pid) && !isStoppedByParent(one, all),
+      );
+      for (const { pid } of due ?? []) if (unsignalled.delete(pid)) sendSignal(pid, "SIGTERM");
       await sleep(POLL_MS);
-    this.#isGone = true;
-  }
-
-  /** @returns false if no process received the signal */
-  #signalAll(signal: NodeJS.Signals | 0): boolean {
-    const pid = this.#child?.pid;
-    // The id of an empty group can be reused.
-    if (!HAS_GROUPS || pid === undefined || this.#isGone) return false;
-    try {
-      return process.kill(-pid, signal);
-    } catch {
-      return false;
+      processes = this.#processes();
     }
   }
 
-  /** Zombies receive signals too. Those that Node.js inherits as process 1 are never reaped. */
-  #hasProcesses(): boolean {
-    return this.#signalAll(0) && !isAllZombies(Number(this.#child?.pid));
+  /** An init such as tini gives its child another group, to which it forwards SIGINT. */
+  #signalAll(signal: NodeJS.Signals): void {
+    const group = this.#isAttached ? ownStatus()?.group : this.#child?.pid;
+    const hasGroupSignal = this.#signalGroup(signal);
+    const processes = this.#processes();
+    if (processes === undefined && !hasGroupSignal) this.#child?.kill(signal);
+    for (const one of processes ?? [])
+      if (one.group === group ? !hasGroupSignal : signal !== "SIGINT") sendSignal(one.pid, signal);
+  }
+
+  /** @returns false if no process received the signal */
+  #signalGroup(signal: NodeJS.Signals | 0): boolean {
+    const pid = this.#child?.pid;
+    // The id of an empty group can be reused.
+    return !this.#isAttached && pid !== undefined && !this.#isGone && sendSignal(-pid, signal);
+  }
+
+  #session(): number | undefined {
+    return this.#isAttached ? ownStatus()?.session : this.#child?.pid;
+  }
+
+  /** Without the zombies, because those that Node.js inherits as process 1 are never reaped. */
+  #processes(): ProcessStatus[] | undefined {
+    const first = this.#child?.pid;
+    if (first === undefined || this.#isGone) return [];
+    const session = this.#session();
+    const ofSession = listProcesses()?.filter((one) => one.session === session);
+    if (ofSession === undefined || !this.#isAttached) return ofSession;
+    // An orphan has only the mark, and a child of `env -i` only its parent.
+    const members = new Set(
+      ofSession.filter(
+        ({ pid }) => (pid === first && this.#isFirstRunning()) || hasInEnvironment(pid, this.#mark),
+      ),
+    );
+    for (const { pid } of members)
+      for (const one of ofSession) if (one.parent === pid) members.add(one);
+    return [...members];
   }
 }
 
 /**
- * Starts a shell that kills a group when this process ends, even by SIGKILL. If that happens before
- * the shell has the group's id, it looks for `mark` in the environments of all processes. An image
- * without a shell has no such protection.
- * @returns its input: a line with the id, and then any line to end it without a kill
+ * Starts a shell that kills the command when this process ends, even by SIGKILL. It finds the
+ * processes outside the command's group by `mark` in their environments, and all of them if it has not
+ * yet received the group's id. An image without a shell has no such protection.
+ * @returns its input: a line with the argument of `kill` and the session, and then any line to end it
+ *   without a kill
  */
 function startWatcher(mark: string): Writable | undefined {
   const script = `trap '' HUP INT TERM
-    if read -r groups; then [ -z "$groups" ] || read -r _ && exit
-    else groups=$(grep -l ${mark} /proc/[0-9]*/environ | tr -dc '0-9\\n'); fi
-    for group in $groups; do kill -s KILL -- "-$group"; done`;
+    if read -r target session; then
+      [ -z "$target" ] || read -r _ && exit
+      kill -s KILL -- "$target"
+    fi
+    for pid in $(grep -l ${mark} /proc/[0-9]*/environ | tr -dc '0-9\\n'); do
+      read -r stat < /proc/$pid/stat || continue
+      set -- \${stat##*) }
+      [ "$4" = "\${session:-$4}" ] && kill -s KILL -- "-$pid" "$pid"
+    done`;
   const shell = spawn("/bin/sh", ["-c", script], {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   }).on("error", () => {});
   return shell.stdin?.on("error", () => {});
-}
-
-/** False if `/proc` does not list the group. */
-function isAllZombies(group: number): boolean {
-  const names = readOr<string[]>([], () => readdirSync("/proc"));
-  const states = names.flatMap((name) => {
-    if (!/^\d+$/.test(name)) return [];
-    const stat = readOr("", () => readFileSync(`/proc/${name}/stat`, "latin1"));
-    // The program's name precedes these fields, and may contain any character.
-    const [state, _parent, itsGroup] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return Number(itsGroup) === group ? [state] : [];
-  });
-  return states.length > 0 && states.every((state) => state === "Z");
-}
-
-function readOr<T>(fallback: T, read: () => T): T {
-  try {
-    return read();
-  } catch {
-    return fallback;
-  }
 }

@@ -1,11 +1,12 @@
 /** `run` starts what plain Node.js starts. */
 
-import { cpSync, realpathSync } from "node:fs";
+import { cpSync, readdirSync, realpathSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
+import { LAUNCHER, NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { Machine } from "../../harness/supervised.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
 
 const count = (driver = "better-sqlite3") => `{
   const db = require("${driver}")("app.db");
@@ -83,4 +84,56 @@ it("names the remedy if the command's Node.js cannot load this package's better-
     exit: 1,
     err: expect.stringContaining("13.2.0 needs Node.js 22 or later"),
   });
+});
+
+/** Imitates a volume on which `call` fails for the sockets whose path matches. */
+const refusing = (call: "listen" | "chmod", paths = /nornic.local/) => `
+  const fs = require("fs"), { Server } = require("net");
+  const failure = (code, file) => Object.assign(new Error(code + " " + file), { code });
+  const { listen } = Server.prototype, { chmodSync } = fs;
+  if (${call === "listen"}) Server.prototype.listen = function (options, ...rest) {
+    if (!${paths}.test(options.path)) return listen.call(this, options, ...rest);
+    process.nextTick(() => this.emit("error", failure("ENOTSUP", options.path)));
+  };
+  else fs.chmodSync = (file, mode) => {
+    if (fs.lstatSync(file).isSocket() && ${paths}.test(file)) throw failure("EINVAL", file);
+    chmodSync(file, mode);
+  };
+  require("module").syncBuiltinESMExports();`;
+/** better-sqlite3 13 chooses its binary by the platform, at its first open. */
+const asPlatform = (name: string) => `require("better-sqlite3")(":memory:").close();
+  Object.defineProperty(process, "platform", { value: "${name}" });`;
+const RUN = ["-r", "./volume.cjs", LAUNCHER, "run", "--", "node", "app.cjs"];
+
+it.for([
+  ["refuses chmod on a socket", refusing("chmod"), "app.db.nornic", 0],
+  ["holds no sockets", refusing("listen"), "app.db.nornic", 1],
+  ["has a long path on macOS", asPlatform("darwin"), "long-".repeat(25), 1],
+] as const)("starts if the data directory %s", async ([, volume, dataDir, relocated]) => {
+  const TMPDIR = scratchDirectory();
+  const sockets = () => readdirSync(TMPDIR).filter((name) => name.startsWith("nornic-socket"));
+  const machine = new Machine(
+    { TMPDIR, NORNICDB_DATA_DIR: dataDir },
+    { "volume.cjs": volume, "app.cjs": `${count()} setInterval(() => {}, 1000)` },
+  );
+  const killed = machine.node(RUN);
+  await killed.prints("rows 1");
+  await killed.signal("SIGKILL");
+  const run = machine.node(RUN);
+  await run.prints("rows 2");
+  expect(sockets()).toHaveLength(relocated);
+  const status = machine.node([NORNICCTL, "status"]);
+  expect(await status.exited, status.err).toBe(0);
+  expect(await run.signal("SIGTERM")).toBe(0);
+  expect(sockets()).toEqual([]);
+});
+
+it("names the remedy if no directory holds a socket, and refuses Windows", async () => {
+  for (const [volume, exit, text] of [
+    [refusing("listen", /./), 1, "set NORNICDB_DATA_DIR or TMPDIR"],
+    [asPlatform("win32"), 78, "run is not supported on Windows"],
+  ] as const) {
+    const run = new Machine({}, { "volume.cjs": volume }).node(RUN);
+    expect([await run.exited, run.err]).toEqual([exit, expect.stringContaining(text)]);
+  }
 });

@@ -2,7 +2,9 @@ import { messageOf } from "../../../base/message-of.js";
 import { localSocket } from "../../../data-dir/layout.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Cancel } from "../../../runtime/index.js";
+import { groupOwner } from "../../../runtime/node/group-owner.js";
 import { connectLocal } from "../../../runtime/node/local-socket.js";
+import { isRunning } from "../../../runtime/node/processes.js";
 import { systemRandom } from "../../../runtime/node/random.js";
 import { codeOf } from "../../../runtime/node/system-error.js";
 import { systemTimers } from "../../../runtime/node/time.js";
@@ -74,6 +76,8 @@ class NodeFinder {
   readonly #role: DriversRole;
   readonly #post: Post;
   readonly #hello: Hello;
+  /** The process of `run`. */
+  readonly #owner = groupOwner();
   /** False once a start has failed, or the node has belonged to `run`. */
   #mayStart: boolean;
   #obstacle: string | undefined;
@@ -102,11 +106,20 @@ class NodeFinder {
     return socket || !this.#mayStart ? undefined : this.#start(events);
   }
 
-  /** Ends a process whose launch has ended, because it would keep the port of its successor. */
+  /**
+   * Ends a process whose launch has ended, because it would keep the port of its successor. A second
+   * SIGTERM would cut its shutdown short, so it sends none while `run` can signal this process.
+   */
   onDisconnected(): void {
     if (this.#role.launch === undefined || this.#isEnding) return;
     this.#isEnding = true;
-    process.kill(process.pid, "SIGTERM");
+    // A killed `run` closes its socket before it has ended.
+    const terminateIfOrphaned = (): void => {
+      if (this.#owner !== undefined && isRunning(this.#owner))
+        systemTimers.after(DRIVER_LIMITS.connectPollMs, terminateIfOrphaned);
+      else process.kill(process.pid, "SIGTERM");
+    };
+    terminateIfOrphaned();
     systemTimers.after(DRIVER_LIMITS.orphanExitMs, () => process.kill(process.pid, "SIGKILL"));
   }
 
