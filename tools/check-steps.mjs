@@ -81,9 +81,10 @@ const SHORT_COVERAGE = COVERED.flatMap((folder) => [folder, `--coverage.include=
 /**
  * @param {string} root - the checkout
  * @param {boolean} isFull - selects the long sizes; the steps are the same
+ * @param {boolean} [isScheduled] - between releases, when new test files have no recorded time yet
  * @returns {Step[]}
  */
-export function releaseSteps(root, isFull) {
+export function releaseSteps(root, isFull, isScheduled = false) {
   const sized = (short, full) => (isFull ? full : short);
   const simulated = (name, command) => ({
     name,
@@ -96,8 +97,9 @@ export function releaseSteps(root, isFull) {
     environment: { TEST_SCALE: sized("release", "full") },
     isBackground: step.isBackground && !isFull,
   });
+  const times = { name: "times", command: "run times -- --verify", isAlwaysAffected: true };
   return [
-    { name: "times", command: "run times -- --verify", isAlwaysAffected: true },
+    ...(isScheduled ? [] : [times]),
     ...CHECK_STEPS.filter(({ name }) => name !== "package")
       .map(atScale)
       .flatMap((step) => (step.name === "integration" ? integrationSteps(step) : [step])),

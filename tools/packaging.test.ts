@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { ROOT } from "./tidy/sources.js";
@@ -115,6 +116,28 @@ it("the hosted workflow allows programs on its tmpfs before it runs the check", 
   );
   const commands = workflow.toJS().jobs.check.steps.flatMap(({ run }) => run ?? []);
   expect(commands.join("\n")).toMatch(/^mount -o remount,exec \/dev\/shm$.*^\.ci\/run /ms);
+});
+
+it("the hosted workflow runs the release check every week, and on request", async () => {
+  const [workflow] = parseAllDocuments(
+    readFileSync(path.join(ROOT, ".github/workflows/ci.yml"), "utf8"),
+  );
+  const { on, jobs } = workflow.toJS();
+  expect(on.schedule).toEqual([{ cron: expect.stringMatching(/^\d+ \d+ \* \* \d$/) }]);
+  // These expressions are also valid JavaScript.
+  const evaluate = (text: string, event_name: string, release?: boolean) =>
+    text.replace(/\$\{\{(.*?)\}\}/g, (_, expression) =>
+      runInNewContext(expression, { github: { event_name }, inputs: { release } }),
+    );
+  const { run } = jobs.check.steps.find((step) => step.run?.startsWith(".ci/run"));
+  const job = `${jobs.check["timeout-minutes"]} ${run.split(" --shard")[0]}`;
+  expect(evaluate(job, "schedule")).toBe("240 .ci/run --release");
+  expect(evaluate(job, "workflow_dispatch", true)).toBe("240 .ci/run --release");
+  expect(evaluate(job, "push")).toBe("60 .ci/run ");
+
+  const { releaseSteps } = await tool("check-steps");
+  const [times, ...others] = releaseSteps(ROOT, false);
+  expect([times.name, releaseSteps(ROOT, false, true)]).toEqual(["times", others]);
 });
 
 it("the secrets of the deployment examples reach neither git nor the image", () => {

@@ -167,7 +167,8 @@ const COMMANDS = {
     // Separate results, so that `--full --resume` does not count a short run.
     const results = `dist/release-check${isFull ? "-full" : ""}`;
     const openWorkspace = () => temporaryCheckout(root, RELEASE_NODE);
-    return runSteps(releaseSteps(root, isFull), rest, results, openWorkspace);
+    const steps = releaseSteps(root, isFull, process.env.GITHUB_EVENT_NAME === "schedule");
+    return runSteps(steps, rest, results, openWorkspace);
   },
   times: async (args) => {
     process.exitCode = timesCommand(root, args);

@@ -4,6 +4,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  # The release check: Node.js 24 with better-sqlite3 13, every guarantee, and the chaos tests.
+  schedule:
+    - cron: "43 2 * * 6"
   workflow_dispatch:
     inputs:
       release:
@@ -15,13 +18,13 @@ permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}-${{ inputs.release }}
+  group: ${{ github.workflow }}-${{ github.ref }}-${{ github.event_name }}-${{ inputs.release }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   check:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.release && 240 || 60 }}
+    timeout-minutes: ${{ (inputs.release || github.event_name == 'schedule') && 240 || 60 }}
     strategy:
       fail-fast: false
       matrix:
@@ -46,13 +49,13 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - uses: actions/cache@v4
-        if: ${{ !inputs.release }}
+        if: ${{ !(inputs.release || github.event_name == 'schedule') }}
         with:
           path: |
             ~/.cache/nornic-replication
             dist/released
           key: builds-${{ hashFiles('package-lock.json', 'test/harness/released*.ts') }}-${{ matrix.shard }}
-      - run: .ci/run ${{ inputs.release && '--release' || '' }} --shard ${{ matrix.shard }}/${{ strategy.job-total }}
+      - run: .ci/run ${{ (inputs.release || github.event_name == 'schedule') && '--release' || '' }} --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
