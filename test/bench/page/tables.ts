@@ -245,6 +245,9 @@ function failover(read: ReadSaved): string {
   return command(saved, "failover") + table(head, rows);
 }
 
+/** The soak test saves no result. The page describes this run. */
+const LONGEST_SOAK_HOURS = 1;
+
 /** Compares the design's targets for a pair with their results. */
 function targets(read: ReadSaved): string {
   const latency = read("ha-latency");
@@ -258,6 +261,9 @@ function targets(read: ReadSaved): string {
   const cost = 1 - verification.figure("semi_sync, 64 in flight, verified every second", "ratio");
   const inMemory = read("ha-memory").figure("StateMachine, 64 in flight");
   const graph = verification.figure("semi_sync, 64 in flight, no verification");
+  const recovered = read("recovery");
+  const worstS = (field: string): number =>
+    Math.max(...recovered.rows.map(({ name }) => recovered.figure(name, field))) / 1_000;
   const met = (isMet: boolean): string => (isMet ? "yes" : "**no**");
   const rows: Cells[] = [
     ["median latency that `async` adds, %", "under 5", added, met(added < 5)],
@@ -272,6 +278,20 @@ function targets(read: ReadSaved): string {
       entries < 1_000_000 ? "not measured" : met(syncS < 60),
     ],
     ["throughput lost to verification every second, %", "no visible effect", 100 * cost, ""],
+    ["worst recovery time of any mode, s", "under 10", worstS("rtoMs"), met(worstS("rtoMs") < 10)],
+    ["worst recovery point of any mode, s", "under 1", worstS("rpoMs"), met(worstS("rpoMs") < 1)],
+    [
+      "[soak](#soak-test) without loss or growth, hours",
+      "24",
+      LONGEST_SOAK_HOURS,
+      met(LONGEST_SOAK_HOURS >= 24),
+    ],
+    [
+      "[corrupt or malicious messages](#corrupt-and-malicious-messages)",
+      "detected",
+      "with a secret or TLS, unless a member lies",
+      "partly",
+    ],
   ];
   const commands = Object.entries({ latency, sync, verification }).map(
     ([name, saved]) => `${assignments(saved)}BENCH_CASES=${name} npm run bench -- ha`,
