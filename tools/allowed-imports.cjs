@@ -91,6 +91,7 @@ module.exports = {
   "cmd/run": "runtime runtime/node replication config data-dir supervisor wiring cmd/exit-codes",
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
     database/server cmd/{exit-codes,nornicctl,run}`,
+  "cmd/nornic-replication": "cmd/{exit-codes,run,testing}",
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.

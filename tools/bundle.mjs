@@ -27,7 +27,7 @@ const PUBLISHED = {
   "run-seed": "cmd/testing/simulator/run-seed.ts",
   "serve-node": "cmd/testing/serve-node.ts",
   "node-process": "cmd/testing/node-process.ts",
-  "nornic-replication": "cmd/testing/main.ts",
+  "nornic-replication": "cmd/nornic-replication/main.ts",
   nornicd: "cmd/nornicd/main.ts",
   nornicctl: "cmd/nornicctl/main.ts",
 };
@@ -55,6 +55,8 @@ const UNPUBLISHED = {
 const PROGRAMS = {
   "cmd/nornicd/main.js": "nornicd",
   "cmd/nornicctl/main.js": "nornicctl",
+  "cmd/nornic-replication/main.js": "nornic-replication",
+  // Its path up to 0.8.0.
   "cmd/testing/main.js": "nornic-replication",
 };
 

@@ -155,7 +155,7 @@ const COMMANDS = {
     if (isGitInstall) buildTypes();
   },
   start: (args) => runBuilt("cmd/nornicd/main.js", args),
-  cluster: (args) => runBuilt("cmd/testing/main.js", ["cluster", ...args]),
+  cluster: (args) => runBuilt("cmd/nornic-replication/main.js", ["cluster", ...args]),
   nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
   "example:world": (args) => runBuilt("examples/world/main.js", args),
   test: async (args) => testLane(...laneOf(args)),

@@ -74,7 +74,7 @@ describe("a change", () => {
     "pkg/supervisor/status.ts",
     "pkg/api/register.ts",
     "cmd/run/instance.ts",
-    "cmd/testing/main.ts",
+    "cmd/testing/server-command.ts",
     "cmd/nornic-replication/main.ts",
     "cmd/exit-codes.ts",
   ])("of %s selects the tests of `run` and of the preload", (file) => {

@@ -19,7 +19,7 @@ export const bundleUrl = (name: string): string =>
   pathToFileURL(path.join(ROOT, BUILD, `lib/${name}.js`)).href;
 
 export const NORNICD = path.join(ROOT, BUILD, "cmd/nornicd/main.js");
-export const LAUNCHER = path.join(ROOT, BUILD, "cmd/testing/main.js");
+export const LAUNCHER = path.join(ROOT, BUILD, "cmd/nornic-replication/main.js");
 export const NORNICCTL = path.join(ROOT, BUILD, "cmd/nornicctl/main.js");
 
 export type Nornicd = Server;

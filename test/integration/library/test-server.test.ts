@@ -152,6 +152,8 @@ it("from a shell, the server prints its addresses and stops on Ctrl-C", async ()
   rmSync(dataDir, { recursive: true });
   const wrong = await runNode([program, "--nodes", "many"]);
   expect([wrong.code, wrong.err]).toEqual([64, "--nodes: expected an integer; got many\n"]);
+  const unknown = await runNode([program, "rnu", "--", "node", "app.js"]);
+  expect([unknown.code, unknown.err]).toEqual([64, expect.stringMatching(/"rnu".*run or cluster/)]);
 });
 
 const JSON_BODY = { "content-type": "application/json" };

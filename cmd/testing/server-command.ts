@@ -1,4 +1,5 @@
-#!/usr/bin/env node
+/** `nornic-replication` without a subcommand: a local graph database for evaluation and tests. */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { messageOf } from "../../pkg/base/message-of.js";
@@ -6,33 +7,6 @@ import { VERSION } from "../../pkg/base/version.js";
 import { EXIT } from "../exit-codes.js";
 import type { TestServer } from "./index.js";
 import { freePorts, isFree } from "./launcher/free-ports.js";
-
-const HELP = `usage: nornic-replication run [options] -- COMMAND…
-       nornic-replication cluster [options] [SCRIPT]
-       nornic-replication [options]
-
-"run" starts this machine's member of a replicated SQLite database, and runs an application on it.
-See run --help for its options.
-
-"cluster" runs your program as several nodes on this machine, in any mode, and injects faults.
-See cluster --help for its options.
-
-  nornic-replication cluster app.mjs       three Raft nodes, with PORT set to 8080, 8081 and 8082
-  nornic-replication cluster kill leader   in another terminal: cause a failover
-
-Without either, it runs a local graph database for evaluation and tests, until Ctrl-C, and
-prints the Bolt URL for Neo4j drivers, then the HTTP URL.
-
-  --data DIR        keep the data in DIR (default: a temporary directory, deleted on exit)
-  --snapshot FILE   restore a file from "nornicctl snapshot save" before the start
-  --nodes N         run a Raft cluster of 3, 5 or 7 nodes (default: 1)
-  --bolt-port PORT  default: 7687, or a free port if that is in use
-  --http-port PORT  default: 7474, or a free port if that is in use
-  --version         print the version
-
-"cluster" and this database are for development. In production, use "run", your own program
-or nornicd.
-`;
 
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */
 const START_MS_MAX = 2_000;
@@ -46,7 +20,7 @@ interface CliOptions {
 }
 
 /** @throws Error for invalid arguments */
-function parseOptions(args: readonly string[]): CliOptions | string {
+function parseOptions(args: readonly string[], help: string): CliOptions | string {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -59,7 +33,7 @@ function parseOptions(args: readonly string[]): CliOptions | string {
       help: { type: "boolean", short: "h" },
     },
   });
-  if (values.help) return HELP;
+  if (values.help) return help;
   if (values.version) return `${VERSION}\n`;
   const integer = (name: "nodes" | "bolt-port" | "http-port") => {
     const text = values[name];
@@ -94,24 +68,17 @@ function fail(code: number, error: unknown): never {
   process.exit(code);
 }
 
-async function main(): Promise<void> {
-  if (process.argv[2] === "run") {
-    const { runCommand } = await import("../run/command.js");
-    process.exit(await runCommand(process.argv.slice(3)));
-  }
-  if (process.argv[2] === "cluster") {
-    const { clusterCommand } = await import("./cluster/command.js");
-    process.exit(await clusterCommand(process.argv.slice(3)));
-  }
+/** @returns the exit code */
+export async function serverCommand(args: readonly string[], help: string): Promise<number> {
   let options: CliOptions | string;
   try {
-    options = parseOptions(process.argv.slice(2));
+    options = parseOptions(args, help);
   } catch (error) {
     fail(EXIT.usage, error);
   }
   if (typeof options === "string") {
     process.stdout.write(options);
-    return;
+    return EXIT.ok;
   }
   // One Ctrl-C can arrive twice, from the terminal and from npx, so a repeated signal is ignored.
   const stopped = new Promise<void>((resolve) => {
@@ -121,7 +88,7 @@ async function main(): Promise<void> {
   const starting = start(options).catch((error: unknown) => fail(EXIT.failed, error));
   // After a signal, wait only a limited time for the server to finish starting, then exit.
   const server = await Promise.race([starting, stopped.then(() => pause(START_MS_MAX))]);
-  if (server === undefined) process.exit(EXIT.failed);
+  if (server === undefined) return EXIT.failed;
   process.stdout.write(`${server.bolt}\n${server.http}\n`);
   if (process.stderr.isTTY) {
     const end = options.data === undefined ? "stops it and deletes its data" : "stops it";
@@ -129,7 +96,5 @@ async function main(): Promise<void> {
   }
   await stopped;
   await server.close();
-  process.exit(EXIT.ok);
+  return EXIT.ok;
 }
-
-await main();
