@@ -11,6 +11,10 @@ export interface DriverFailure {
   readonly extra?: Pick<ReplicationError, "outcome" | "cause">;
 }
 
+/** Many applications load an extension only if a setting or a variable of their image names one. */
+export const EXTENSION_HINT =
+  "if the extension is optional, unset the application's setting or environment variable that names it; otherwise the application must use it on another file";
+
 const CODES: Partial<Record<ErrorCode, string>> = {
   COMMIT_UNKNOWN: "SQLITE_IOERR",
   STORAGE_FAILED: "SQLITE_IOERR",

@@ -6,6 +6,7 @@
 
 import type { SqlParams } from "../values.js";
 import type { ConnectionState } from "./execution.js";
+import type { TimeZone } from "./time-zone.js";
 
 export interface Batch {
   /** Without savepoints and the pragmas of a connection. */
@@ -13,6 +14,8 @@ export interface Batch {
   readonly state: ConnectionState;
   /** Of the statements. It detects a request id that is reused for another batch. */
   readonly checksum: number;
+  /** The caller's zone, of which the header has only a byte. Absent from 0.8.0 and earlier. */
+  readonly zone?: TimeZone;
 }
 
 /** Replaces the batch in the logged command if a statement has failed. */

@@ -20,7 +20,7 @@ import {
   SCHEMA_RELOAD,
   type Step,
 } from "./execution.js";
-import type { TimeZone } from "./time-zone.js";
+import { type TimeZone, zoneByte } from "./time-zone.js";
 
 export const SQLITE_COMMAND = 129;
 export const SEED_BYTES = 16;
@@ -105,7 +105,7 @@ export function callerZone(data: Buffer): TimeZone {
 }
 
 export function setCallerZone(data: Buffer, zone: TimeZone): void {
-  data[SEED_BYTES] = zone;
+  data[SEED_BYTES] = zoneByte(zone);
 }
 
 export function senderVersion(data: Buffer): string {

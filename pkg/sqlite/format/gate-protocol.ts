@@ -10,8 +10,10 @@ export type BeginRequest = {
   readonly kind: "begin";
   readonly id: string;
   readonly state: ConnectionState;
-  /** Of the caller. Absent from 0.7.0 and earlier. */
+  /** The low byte of the caller's zone. Absent from 0.7.0 and earlier. */
   readonly zone?: TimeZone;
+  /** Absent from 0.8.0 and earlier. */
+  readonly exactZone?: TimeZone;
   /** How long to wait for the write lock. */
   readonly waitMs: number;
   /** How long each statement may run. */

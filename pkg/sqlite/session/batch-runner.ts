@@ -2,6 +2,7 @@ import { crc32 } from "node:zlib";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { fromRejection, invalid, SqliteError, toRejection } from "../errors.js";
+import { ownTimeZone } from "../file/time-zone.js";
 import type { Batch } from "../format/batch.js";
 import type { BatchOutcome, CommandBody, PackedResult } from "../format/command.js";
 import type { ConnectionState } from "../format/execution.js";
@@ -34,7 +35,8 @@ export async function executeBatch(deps: BatchDeps, statements: Statements): Pro
   };
   const rewritten = forLeader(deps, statements);
   try {
-    const batch = rewritten && { statements: rewritten, state: deps.state(), checksum };
+    const zone = ownTimeZone();
+    const batch = rewritten && { statements: rewritten, state: deps.state(), checksum, zone };
     if (batch) return verified(await deps.send(["commit", null, batch]));
   } catch (error) {
     // The command had no effect: it or its results were too large, the leader runs 0.5.0, or a

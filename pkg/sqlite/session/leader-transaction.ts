@@ -20,7 +20,7 @@ import {
   type StatementRequest,
   type StatementResponse,
 } from "../format/gate-protocol.js";
-import type { TimeZone } from "../format/time-zone.js";
+import { type TimeZone, zoneByte } from "../format/time-zone.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
@@ -177,7 +177,8 @@ export class LeaderTransaction {
     this.#keepAlive(id);
     // The leader looks up a request id. A timeout is for one statement, and a commit would repeat all.
     const isLocal = requestId === null && timeoutMs === 0 && signal === undefined;
-    const request: BeginRequest = { kind: "begin", id, state, zone, waitMs, timeoutMs, requestId };
+    const fields = { id, state, zone: zoneByte(zone), exactZone: zone };
+    const request: BeginRequest = { kind: "begin", ...fields, waitMs, timeoutMs, requestId };
     // WG-5: the wait can exceed `waitMs`. Without a timeout, it lasts while the leader responds.
     const limitMs = Math.max(timeoutMs || SQLITE_LIMITS.statementMsMax, waitMs + RESPONSE_MS);
     this.#silentAtMs = clock.monotonicMs() + this.#timeoutMs;

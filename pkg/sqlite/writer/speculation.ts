@@ -240,7 +240,12 @@ export class Speculation {
   }
 
   #open(
-    { id, state, zone = UNKNOWN_ZONE }: LocalBegin | BeginRequest,
+    {
+      id,
+      state,
+      zone = UNKNOWN_ZONE,
+      exactZone = zone,
+    }: Pick<BeginRequest, "id" | "state" | "zone" | "exactZone">,
     clockOffsetMs?: number,
   ): number {
     const { metadata, executor } = this.#applier;
@@ -248,7 +253,7 @@ export class Speculation {
     this.#start();
     this.#changeCount = executor.changeCount;
     const { commandIndex } = metadata;
-    const recording = this.#newRecording(zone, state);
+    const recording = this.#newRecording(exactZone, state);
     this.#transaction = { id, recording, commandIndex, clockOffsetMs, shared: executor.session };
     executor.assume(state);
     return commandIndex;
@@ -311,7 +316,7 @@ export class Speculation {
     const batch = batchOf(body);
     const recording =
       body[0] === "call" || batch
-        ? this.#newRecording(callerZone(command.data), batch?.state)
+        ? this.#newRecording(batch?.zone ?? callerZone(command.data), batch?.state)
         : undefined;
     const isAlone = body[0] !== "call" && !changesOnlyRows(body);
     try {

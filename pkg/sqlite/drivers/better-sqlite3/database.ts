@@ -1,6 +1,7 @@
 import { notReplicable } from "../../errors.js";
 import type { Connection } from "../../file/connection.js";
 import { backUp, checkDestination, type Progress, serialize } from "../copies.js";
+import { EXTENSION_HINT } from "../errors.js";
 import { planOf, splitScript } from "../plan.js";
 import { nativeArguments } from "../values.js";
 import { booleanOption, checkString, optionsOf, toggleOf } from "./arguments.js";
@@ -89,10 +90,7 @@ export class ReplicatedDatabase {
   loadExtension(file: unknown): never {
     checkString(file);
     this.#handle.checkUsable(false);
-    const refusal = notReplicable(
-      "loadExtension()",
-      "keep the data that needs the extension in another file",
-    );
+    const refusal = notReplicable("loadExtension()", EXTENSION_HINT);
     throw toDriverError(refusal, this.#handle.original.errorClass);
   }
 

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { notReplicable, SqliteError } from "../../errors.js";
 import { DriverConnection } from "../connection.js";
-import { cannotOpen } from "../errors.js";
+import { cannotOpen, EXTENSION_HINT } from "../errors.js";
 import type { DriverNode, NodeOf } from "../node.js";
 import { planOf, splitScript } from "../plan.js";
 import type { Steps } from "../protocol.js";
@@ -160,10 +160,7 @@ export class ReplicatedDatabase extends EventEmitter {
 
   loadExtension(_file: unknown, callback?: unknown): this {
     return schedule(this, optionalCallback(callback, 1), () => {
-      throw notReplicable(
-        "loadExtension()",
-        "keep the data that needs the extension in another file",
-      );
+      throw notReplicable("loadExtension()", EXTENSION_HINT);
     });
   }
 

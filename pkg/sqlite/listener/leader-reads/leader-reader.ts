@@ -16,6 +16,7 @@ interface LeaderReaderDeps {
   readonly calls: MemberCalls;
   readonly timeoutMs: number;
   isAbandoned(): boolean;
+  hasSameZone(): Promise<boolean>;
   /** Calls `read` once this node has caught up. */
   withLocal<T>(read: (readers: Readers) => Promise<T>): Promise<T>;
 }
@@ -57,6 +58,8 @@ export class LeaderReader implements BorrowedReader {
     if (this.#local !== undefined) return locally(this.#local.reader);
     const { id, leader, calls, timeoutMs } = this.#deps;
     const isPinned = this.#pinned !== undefined;
+    // Any statement can use 'localtime', through a view or a parameter.
+    if (!isPinned && !(await this.#deps.hasSameZone())) return this.#fallBack(locally);
     const [reply] = await calls.call<ReadResponse>(
       leader,
       READ,

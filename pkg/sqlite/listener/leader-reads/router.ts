@@ -1,9 +1,13 @@
 import type { AnyReplicator } from "../../../replication/client/index.js";
 import type { StateReadOptions } from "../../../replication/replicator.js";
+import { ownTransitions, TRANSITIONS } from "../../file/time-zone.js";
+import type { PackedResult } from "../../format/command.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import { whileApplying } from "../../session/long-call.js";
 import type { Readers } from "../../session/readers.js";
+import { parse, stringify } from "../../values.js";
 import { LeaderReader } from "./leader-reader.js";
+import { READ, type ReadResponse } from "./protocol.js";
 
 const STALLED_MS = 100;
 
@@ -22,6 +26,8 @@ type ReadRouterDeps = Pick<
 export class ReadRouter {
   readonly #deps: ReadRouterDeps;
   #stalledBarriers = 0;
+  /** Valid for one stall, because a member can restart in another zone. */
+  #zoneCheck: { readonly leader: string; readonly isSame: Promise<boolean> } | undefined;
 
   constructor(deps: ReadRouterDeps) {
     this.#deps = deps;
@@ -51,23 +57,25 @@ export class ReadRouter {
         .then(() => {
           cancel();
           if (remote !== undefined) this.#stalledBarriers -= 1;
+          if (this.#stalledBarriers === 0) this.#zoneCheck = undefined;
         });
     });
   }
 
   /** @returns undefined unless another node leads */
   #leaderReaders(options: StateReadOptions): Readers | undefined {
-    const { replicator, random, commitTimeoutMs, withReaders } = this.#deps;
+    const { replicator, commitTimeoutMs, withReaders } = this.#deps;
     const leader = replicator.leaderId();
     if (leader === null || replicator.isLeader()) return undefined;
     return {
       acquire: (isAbandoned) =>
         new LeaderReader({
-          id: Buffer.from(random.bytes(12)).toString("base64"),
+          id: this.#newId(),
           leader,
           calls: replicator.memberCalls,
           timeoutMs: commitTimeoutMs,
           isAbandoned,
+          hasSameZone: () => this.#hasSameZone(leader),
           withLocal: (read) =>
             whileApplying(
               this.#deps,
@@ -77,5 +85,31 @@ export class ReadRouter {
         }),
       release: (reader: LeaderReader) => reader.release(),
     };
+  }
+
+  #hasSameZone(leader: string): Promise<boolean> {
+    if (this.#zoneCheck?.leader !== leader)
+      this.#zoneCheck = { leader, isSame: this.#compareZones(leader) };
+    return this.#zoneCheck.isSame;
+  }
+
+  /** It uses an ordinary read, which the leader of any release answers. */
+  async #compareZones(leader: string): Promise<boolean> {
+    const { replicator, commitTimeoutMs } = this.#deps;
+    const args = stringify([[], { lastInsertRowid: 0n, changes: 0 }]);
+    const request = { kind: "read", id: this.#newId(), isPinned: false, sql: TRANSITIONS, args };
+    const [reply] = await replicator.memberCalls
+      .call<ReadResponse>(leader, READ, request, commitTimeoutMs)
+      .catch(() => []);
+    if (reply === undefined || !("value" in reply) || typeof reply.value !== "string") {
+      this.#zoneCheck = undefined;
+      return false;
+    }
+    const [, , , rows] = parse(reply.value) as PackedResult;
+    return rows?.[0]?.[0] === ownTransitions();
+  }
+
+  #newId(): string {
+    return Buffer.from(this.#deps.random.bytes(12)).toString("base64");
   }
 }
