@@ -15,6 +15,7 @@ import {
   unpackReleased,
 } from "../harness/released-files.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
+import { repetition } from "../support/lane-sampling.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 
 const QUERIES = [
@@ -93,4 +94,32 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   await replace(upgraded, released);
   await nextWriter(machines);
   await checkLedger(machines, upgraded);
+});
+
+it("members move from the preload of 2ebc1935 to `run`, as the upgrade page says", {
+  ...requires("history"),
+  ...repetition(),
+  timeout: 240_000,
+}, async () => {
+  const preload = path.join(await buildReleased("2ebc1935"), "../../../lib/register.js");
+  const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
+  for (const machine of machines)
+    machine.runs.push(machine.node(["--import", preload, "ledger.cjs"]));
+  for (const { current } of machines) await current.prints("acknowledged");
+
+  for (const machine of machines) {
+    await machine.current.signal("SIGTERM");
+    await machine
+      .run(LEDGER)
+      .prints(machine === machines[0] ? "acknowledged" : "[application_standby]");
+    await nornicctl(machine, "wait");
+  }
+  await nornicctl(machines[0], "upgrade", "finish");
+
+  const writer = await nextWriter(machines);
+  const acknowledged = machines.flatMap(({ runs }) =>
+    runs.flatMap((run) => run.printed("acknowledged")),
+  );
+  const stored = await writer.query("SELECT instance || '/' || id FROM writes");
+  expect(acknowledged.filter((id) => !stored.includes(id))).toEqual([]);
 });
