@@ -24,6 +24,7 @@ const CONTENTS: Readonly<Record<SetAsideItem["kind"], string>> = {
   corrupt: "corrupt, and rebuilt",
   rejoin: "replaced by a rejoin",
   restore: "replaced by a restore",
+  import: "replaced by an import",
   cut: "cut from the log",
 };
 

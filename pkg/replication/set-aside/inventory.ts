@@ -17,7 +17,7 @@ export interface NodeDirectories {
 
 export interface SetAsideItem {
   readonly name: string;
-  readonly kind: "repair" | "corrupt" | "rejoin" | "restore" | "cut";
+  readonly kind: "repair" | "corrupt" | "rejoin" | "restore" | "import" | "cut";
   /** Its files and directories. */
   readonly paths: readonly string[];
   readonly bytes: number;
@@ -35,6 +35,7 @@ export const SET_ASIDE_LOCATIONS = [
   { kind: "corrupt", directory: "snapshots", names: /^(\d+-\d+\.snapshot.*\.corrupt)$/ },
   { kind: "rejoin", directory: SET_ASIDE_DIRECTORY, names: /^(rejoin-.+)$/ },
   { kind: "restore", directory: ".", names: /^(before-restore-.+)$/ },
+  { kind: "import", directory: "sqlite", names: /^(before-import-\d+)\.db(?:-wal|-shm)?$/ },
   { kind: "cut", directory: "wal", names: /^(.+\.cut)$/ },
 ] as const;
 

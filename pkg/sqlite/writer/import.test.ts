@@ -59,6 +59,23 @@ it.each([0, 1, 2, 3, 4])("IM-1 a crash before step %i leaves the old or the new 
   expect(withConnection(replica.file, readMetadata).adopted).toBe(null);
 });
 
+it.each(["idle", "in a transaction"])(
+  "IM-1 keeps the previous database as one complete file beside a reader that is %s",
+  (state) => {
+    const { replica, run, stage, rows, position } = replicaAt();
+    const reader = new Database(replica.file, { readonly: true });
+    onTestFinished(() => void reader.close());
+    if (state !== "idle") reader.exec("BEGIN");
+    expect(selectColumn(reader, "SELECT v FROM t")).toEqual(["old"]);
+    run(sqlCommand("INSERT INTO t VALUES ('later')"));
+    stage("a", chunksOf("new"));
+    run(command(["import", "a", 2, null]));
+    const kept = beforeImport(replica.file, position());
+    expect([existsSync(`${kept}-wal`), rows(kept), rows()]).toEqual([false, "old,later", "new"]);
+    if (state !== "idle") expect(selectColumn(reader, "SELECT v FROM t")).toEqual(["old"]);
+  },
+);
+
 it("IM-2 refuses after a write since the export, but not after the steps of an import", () => {
   const { run, stage, rows, position } = replicaAt();
   const exported = position();

@@ -3,15 +3,17 @@
  * under negative numbers, while other writes continue. One entry then installs them.
  */
 
-import { copyFileSync, linkSync, rmSync } from "node:fs";
+import { constants, copyFileSync, existsSync, linkSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ReplicationError } from "../../replication/errors.js";
-import { hasCode } from "../../runtime/node/system-error.js";
-import type { Connection } from "../file/connection.js";
+import { syncFileNow } from "../../runtime/node/sync-path.js";
+import { type Connection, withConnection } from "../file/connection.js";
+import { temporaryFile } from "../file/files.js";
 import type { Metadata } from "../file/metadata.js";
 import type { CommandBody } from "../format/command.js";
 
 export const IMPORT_LEVEL = 12;
+const PARTS = ["-wal", ""];
 
 export type ImportBody = Extract<
   CommandBody,
@@ -56,17 +58,56 @@ export function mayInstall(metadata: Metadata, body: CommandBody): boolean {
   return body[0] === "import" && refusalOf(metadata, body) === undefined;
 }
 
-/** Links the closed database to its new name, so that it takes no further space. */
+/**
+ * Keeps the closed database as one complete file. It is linked, and so takes no further space, unless
+ * a reader in another process holds back a checkpoint.
+ */
 export function keepReplaced(replica: string, index: number): void {
-  for (const suffix of ["-wal", ""]) {
-    const kept = beforeImport(replica, index) + suffix;
-    // A crash may have interrupted this entry before.
-    rmSync(kept, { force: true });
-    try {
-      linkSync(replica + suffix, kept);
-    } catch (error) {
-      if (!hasCode(error, "ENOENT")) copyFileSync(replica + suffix, kept);
-    }
+  const kept = beforeImport(replica, index);
+  // A crash may have interrupted this entry before.
+  for (const suffix of PARTS) rmSync(kept + suffix, { force: true });
+  if (checkpoint(replica)) linkOrCopy(replica, kept);
+  else if (!copyAsOneFile(replica, kept))
+    for (const suffix of PARTS) linkOrCopy(replica + suffix, kept + suffix);
+}
+
+/** @returns whether the main file now has every commit */
+function checkpoint(file: string): boolean {
+  if (!existsSync(`${file}-wal`)) return true;
+  try {
+    const [{ busy, log, checkpointed }] = withConnection(
+      file,
+      (connection) => connection.pragma("wal_checkpoint(PASSIVE)") as [Record<string, number>],
+    );
+    return busy === 0 && log === checkpointed;
+  } catch {
+    return false;
+  }
+}
+
+/** @returns false if that fails, as on a full disk, which must not stop the member */
+function copyAsOneFile(replica: string, target: string): boolean {
+  const copy = temporaryFile(replica);
+  try {
+    for (const suffix of PARTS)
+      copyFileSync(replica + suffix, copy + suffix, constants.COPYFILE_FICLONE);
+    if (!checkpoint(copy)) return false;
+    syncFileNow(copy);
+    renameSync(copy, target);
+    return true;
+  } catch {
+    return false;
+  } finally {
+    for (const suffix of [...PARTS, "-shm"]) rmSync(copy + suffix, { force: true });
+  }
+}
+
+function linkOrCopy(from: string, to: string): void {
+  if (!existsSync(from)) return;
+  try {
+    linkSync(from, to);
+  } catch {
+    copyFileSync(from, to);
   }
 }
 
