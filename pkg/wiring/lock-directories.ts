@@ -25,7 +25,10 @@ export async function lockDirectories(
       if (!hasCode(error, "ELOCKED")) throw error;
       const reason = messageOf(error);
       if (clock.monotonicMs() >= deadlineMs)
-        throw systemError("ELOCKED", `${reason}, or raise NORNICDB_LOCK_TIMEOUT to wait for it`);
+        throw systemError(
+          "ELOCKED",
+          `${reason}, or raise NORNICDB_LOCK_TIMEOUT to wait for it. If that is another member, give each one its own NORNICDB_DATA_DIR, on a local disk`,
+        );
       if (isFirst) logger.log("info", "lock_waiting", "Waiting for the data directory", { reason });
     }
     await delay(timers, RETRY_MS);

@@ -24,6 +24,21 @@ const SYNC_WARN_MS = 100;
 /** An fsync faster than this suggests an in-memory file system, because no disk is that fast. */
 const SYNC_SUSPECT_MS = 0.01;
 
+const FREE_SPACE = "free disk space, or move the data directory";
+const GRANT_ACCESS = "grant the node's user read and write permission on the directory";
+const REMEDIES: Readonly<Record<string, string>> = {
+  ENOSPC: FREE_SPACE,
+  EDQUOT: "raise the quota of the node's user, or move the data directory",
+  EROFS: "mount the volume read-write, or move the data directory",
+  EACCES: GRANT_ACCESS,
+  EPERM: GRANT_ACCESS,
+};
+
+/** For a directory that cannot be written. */
+function remedyFor(error: unknown): string {
+  return REMEDIES[Object(error).code] ?? "check the volume, and the system log for disk errors";
+}
+
 export function checkConfiguration(load: () => LoadedConfig): {
   readonly finding: Finding;
   readonly loaded?: LoadedConfig;
@@ -71,12 +86,11 @@ function checkDirectory(directory: string, reserveBytes: number): Finding {
   try {
     accessSync(directory, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
-    const next = "grant the node's user read and write permission on the directory";
-    return { name, status: "fail", detail: messageOf(error), next };
+    return { name, status: "fail", detail: messageOf(error), next: remedyFor(error) };
   }
   const free = nodeFileSystem().freeBytes(directory);
   const detail = `${directory} is writable, ${bytesText(free)} free`;
-  const next = "free disk space, or move the data directory";
+  const next = FREE_SPACE;
   if (free <= reserveBytes) {
     return { name, status: "fail", detail: `${detail}: writes are refused`, next };
   }
@@ -92,8 +106,12 @@ export async function checkSync({ replicationDir }: DataDirectories): Promise<Fi
   try {
     times = await measureSyncs(nodeFileSystem(), directory);
   } catch (error) {
-    const next = "grant the node's user write permission on the directory";
-    return { name, status: "fail", detail: `${directory}: ${messageOf(error)}`, next };
+    return {
+      name,
+      status: "fail",
+      detail: `${directory}: ${messageOf(error)}`,
+      next: remedyFor(error),
+    };
   }
   const at = (share: number) =>
     times[Math.min(times.length - 1, Math.floor(times.length * share))]!;
