@@ -280,6 +280,11 @@ export function isUnused({ snapshots, segments }: History): boolean {
   return snapshots[0]?.index === 0 && segments.every(({ commands }) => commands === 0);
 }
 
+/** Like `isUnused`, but false if lost segments at the end may have held writes. */
+export function isBlank(history: History): boolean {
+  return isUnused(history) && history.end.index === (history.segments.at(-1)?.index ?? 0);
+}
+
 /** The winning history of each tree, newest first. Unused ones count only if there is no other. */
 export function survivingHistories({ histories }: Catalog): History[] {
   return histories.filter(

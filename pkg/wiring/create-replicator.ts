@@ -33,7 +33,7 @@ import type { LocalAdmin } from "./local-admin.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
-import { NodeStartup } from "./node-startup.js";
+import { type BeforeLog, NodeStartup } from "./node-startup.js";
 import type { NodeSystem } from "./node-system.js";
 import type { CreateReplicatorOptions } from "./replicator-options.js";
 import { WorkerChannel } from "./worker-channel.js";
@@ -44,6 +44,7 @@ export interface NodeOptions extends CreateReplicatorOptions {
   readonly gatePort?: MessagePort;
   readonly extendAdmin?: ExtendAdmin;
   readonly localAdmin?: LocalAdmin;
+  readonly beforeLog?: BeforeLog | undefined;
   /** The caller has applied `backup.restore_if_empty` before it opened the state. */
   readonly isRestored?: boolean;
   readonly server?: {
@@ -95,6 +96,7 @@ export function createReplicatorOn(
     hasServer: server !== undefined,
     extendAdmin: options.extendAdmin,
     localAdmin: options.localAdmin,
+    beforeLog: options.beforeLog,
   });
   const deps: ReplicatorDeps = {
     stateMachine,
@@ -111,6 +113,7 @@ export function createReplicatorOn(
     maxLagEntries: config.cluster.maxLagEntries,
     writePolicy: toWritePolicy(config),
     abandonStateMachine: checked && ((idleMs) => checked.abandon(idleMs)),
+    cancelStart: () => startup.cancel(),
     observeWrite: (write) => startup.admin?.observeWrite(write),
     adminUrl: server?.adminUrl ?? (() => startup.admin?.url ?? null),
     writeSnapshot: async (reader, path) =>

@@ -7,6 +7,7 @@ import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
 import { fileProblemsOf, reportStateProblems } from "../replication/client/state-problems.js";
 import { FILE_PROBLEMS_TOPIC } from "../replication/diagnostics.js";
+import { ReplicationError } from "../replication/errors.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger } from "../runtime/index.js";
@@ -24,6 +25,9 @@ import {
   watchSecretFiles,
 } from "./settings/secret-files.js";
 
+/** Delays or refuses the start of a node. It must end when the node is stopped, which aborts the signal. */
+export type BeforeLog = (signal: AbortSignal) => Promise<void>;
+
 interface StartupDeps {
   readonly system: NodeSystem;
   readonly config: Config;
@@ -34,11 +38,13 @@ interface StartupDeps {
   readonly hasServer: boolean;
   readonly extendAdmin: ExtendAdmin | undefined;
   readonly localAdmin: LocalAdmin | undefined;
+  readonly beforeLog: BeforeLog | undefined;
 }
 
 /** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
 export class NodeStartup {
   readonly #deps: StartupDeps;
+  readonly #stopping = new AbortController();
   #admin: AdminListener | undefined;
   #watcher: SecretWatcher | undefined;
   #stopHealthRequests: Cancel | undefined;
@@ -94,6 +100,10 @@ export class NodeStartup {
     };
   }
 
+  cancel(): void {
+    this.#stopping.abort(new ReplicationError("SHUTTING_DOWN", "the node is stopping"));
+  }
+
   #onStarted(replicator: ReplicatorClient, digests: SecretDigests): void {
     const { config, system, logger, hasServer } = this.#deps;
     this.#admin?.onStarted();
@@ -119,7 +129,9 @@ export class NodeStartup {
     const { system, config, stateMachine, kind, logger, hasServer } = this.#deps;
     const { clusterId, dataDir: replicationDir } = config.cluster;
     checkStateKind(config, kind, system.fileSystem);
-    if (config.backup.restoreIfEmpty === true) {
+    const restores = config.backup.restoreIfEmpty === true;
+    if (restores) {
+      await this.#deps.beforeLog?.(this.#stopping.signal);
       const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
       await stageRestoreIfEmpty(config, kind, stateMachine, logger, system);
     }
@@ -142,6 +154,8 @@ export class NodeStartup {
         this.#openAdmin(replicator, identity, history),
       );
     }
+    // A restore changes the identity, and so precedes the listener, which otherwise explains the wait.
+    if (!restores) await this.#deps.beforeLog?.(this.#stopping.signal);
     if (
       Object.values(PENDING_RESTORE).some((name) =>
         system.fileSystem.exists(`${replicationDir}/${name}`),

@@ -156,7 +156,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
   expect(await seats()).toBe("1A,1B,1D");
 
   await follow("Return to a plain file");
-  const plain = new Database(machines.localize("n1", "/var/lib/nornic/app.db"));
+  const plain = new Database(machines.localize("n1", "/var/lib/app/app.db"));
   onTestFinished(() => void plain.close());
   expect(plain.prepare("SELECT seat FROM seats").pluck().all().join()).toBe("1A,1B,1D");
   expect(page.of("sh").filter((step) => !followed.has(step))).toEqual([]);

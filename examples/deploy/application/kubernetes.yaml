@@ -38,6 +38,15 @@ data:
       server app-1 "app-1.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
       server app-2 "app-2.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
 ---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: app-proxy
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: app-proxy}
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -51,6 +60,18 @@ spec:
       labels: {app: app-proxy}
     spec:
       automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        # The image names its user, and runAsNonRoot can check only a number.
+        runAsUser: 99
+        runAsGroup: 99
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: app-proxy}
       containers:
         - name: haproxy
           image: haproxy:lts
@@ -60,6 +81,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           readinessProbe:
             tcpSocket: {port: 8080}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: config, mountPath: /config, readOnly: true}
       volumes:
@@ -144,6 +169,14 @@ spec:
             # A cluster is bootstrapped only if all of these are empty. Further pods join through them.
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: app-0:app-0.app-nodes:7688,app-1:app-1.app-nodes:7688,app-2:app-2.app-nodes:7688
+            # Without a backup, the loss of all volumes starts an empty database.
+            # Add the two keys to the secret app-nornic.
+            #backup - {name: NORNICDB_BACKUP_URL, value: "s3://BUCKET/PREFIX"}
+            #backup - {name: NORNICDB_BACKUP_S3_ENDPOINT, value: "https://HOST"}
+            #backup - {name: NORNICDB_BACKUP_S3_REGION, value: REGION}
+            #backup - {name: NORNICDB_BACKUP_S3_ACCESS_KEY_ID_FILE, value: /secrets/s3-key-id}
+            #backup - {name: NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE, value: /secrets/s3-secret}
+            #backup - {name: NORNICDB_BACKUP_RESTORE_IF_EMPTY, value: "true"}
           # Allows 10 minutes. The replay of the log must fit into that time.
           startupProbe:
             httpGet:

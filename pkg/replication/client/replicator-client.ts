@@ -105,6 +105,8 @@ export interface ClientDeps {
    * @returns a description of that call; undefined if there is none
    */
   readonly abandonStateMachine?: ((idleMs: number) => string | undefined) | undefined;
+  /** Ends a start that only waits for something outside the node. A shutdown awaits the start. */
+  readonly cancelStart?: (() => void) | undefined;
 }
 
 /** Time allowed after the drain timeout for flushing and closing. */
@@ -537,7 +539,8 @@ export class ReplicatorClient implements Replicator {
       this.#health = (latest as Health | undefined) ?? this.#health;
     }
     if (this.#health === undefined) {
-      throw this.#refusal() ?? new ReplicationError("NO_LEADER", "the node has not started yet");
+      if (this.#phase !== "starting" || this.#failure) throw this.#refusal() ?? starting();
+      throw starting(stateProblemsOf(this).find(({ severity }) => severity === "critical")?.cause);
     }
     return withProblems(this.#health, stateProblemsOf(this));
   }
@@ -745,6 +748,7 @@ export class ReplicatorClient implements Replicator {
       return;
     }
     const stopMs = this.#deps.limits.drainTimeoutMs + STOP_EXTRA_MS;
+    this.#deps.cancelStart?.();
     let stuck = await this.#awaitStart(stopMs);
     this.#phase = "closing";
     if (this.#consistency !== undefined) {
@@ -807,6 +811,7 @@ function notClosed(stopMs: number, cause: string | undefined): ReplicationError 
   });
 }
 
-function starting(): ReplicationError {
-  return new ReplicationError("NO_LEADER", "the node has not started yet", { retryAfterMs: 500 });
+function starting(cause?: string): ReplicationError {
+  const message = `the node has not started yet${cause === undefined ? "" : `: ${cause}`}`;
+  return new ReplicationError("NO_LEADER", message, { retryAfterMs: 500 });
 }

@@ -17,7 +17,7 @@ import { appliedMigrations, readMetadata } from "../file/metadata.js";
 import type { CommandBody } from "../format/command.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import type { SqliteMachine } from "../replica/machine.js";
-import type { SourceIdentity } from "../scan/copy-source.js";
+import { differsFromAdopted, type SourceIdentity } from "../scan/copy-source.js";
 import type { Sender } from "../session/sender.js";
 import { adoptionConflict, isAdoptable } from "../writer/adopt.js";
 import { logFindings, sourceDiffers } from "./adoption-messages.js";
@@ -64,7 +64,10 @@ export class Adoption {
     if (from !== undefined) {
       if (!(await read(needsAdoption))) await this.checkUnchanged(from);
       // In a cluster, another node may have the file.
-      else if (existsSync(from) || replicator.mode() === "standalone") await this.copySource(from);
+      else if (existsSync(from) || replicator.mode() === "standalone") {
+        const { isEmpty, checksum } = await this.copySource(from);
+        this.survey.own = { checksum: isEmpty ? null : checksum, marker: null };
+      }
     }
     this.survey.own ??= NO_SOURCE;
   }
@@ -84,7 +87,7 @@ export class Adoption {
     return false;
   }
 
-  protected async copySource(from: string): Promise<void> {
+  protected async copySource(from: string): Promise<SourceIdentity> {
     const { machine } = this.deps;
     const shortage = spaceShortage(nodeFileSystem(), {
       task: "it",
@@ -98,7 +101,7 @@ export class Adoption {
       calls.call("copySource", [from, copy]),
     );
     this.source = { ...identity, copy };
-    this.survey.own = { checksum: identity.isEmpty ? null : identity.checksum, marker: null };
+    return identity;
   }
 
   async run(): Promise<void> {
@@ -178,12 +181,12 @@ export class Adoption {
     }
   }
 
-  protected async differs({ checksum, isEmpty }: SourceIdentity): Promise<boolean> {
-    return !isEmpty && !(await this.deps.read(readMetadata)).adopted?.startsWith(checksum);
+  protected async differs(identity: SourceIdentity): Promise<boolean> {
+    return differsFromAdopted(identity, (await this.deps.read(readMetadata)).adopted);
   }
 
   /** @returns the id of the upload */
-  async #prepareUpload({ copy, checksum, isEmpty }: Source): Promise<string> {
+  async #prepareUpload({ copy, checksum, isEmpty, header }: Source): Promise<string> {
     const { machine, definition, logger } = this.deps;
     const { from, migrations, baseline = 0 } = definition;
     if (isEmpty && baseline > 0) {
@@ -203,8 +206,10 @@ export class Adoption {
           fromRejection({ code, message: `${message}. ${remedy}` }),
         );
       }
-      logFindings(logger, definition, { ...result, isEmpty });
-      return checksum + suffix;
+      const { isApplicationFile } = definition;
+      logFindings(logger, definition, { ...result, isEmpty: isEmpty && !isApplicationFile });
+      // Every node with the option `from` may send its file, and each release must use the same id.
+      return checksum + suffix + (isApplicationFile ? `/${header}` : "");
     });
   }
 

@@ -2,20 +2,42 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../base/message-of.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { problemIf } from "../../replication/health/catalogue.js";
 import type { HealthProblem } from "../../replication/health/problem.js";
+import { hasCode } from "../../runtime/node/system-error.js";
 import { delay } from "../../runtime/time.js";
 import { invalid } from "../errors.js";
 import type { Connection } from "../file/connection.js";
 import { removeDatabase } from "../file/files.js";
 import { readMetadata } from "../file/metadata.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import type { SourceIdentity } from "../scan/copy-source.js";
+import { isBlank, type SourceIdentity } from "../scan/copy-source.js";
 import { isAdoptable } from "../writer/adopt.js";
 import { Adoption, type AdoptionDeps } from "./adoption.js";
-import { checkGuardable, examinePath } from "./guard/guard-file.js";
+import { createdPastPreload, EXPORT_RECIPE } from "./guard/defects.js";
+import { attributesOf } from "./guard/file-attributes.js";
+import { checkGuardable, checkNotMounted, examinePath } from "./guard/guard-file.js";
 import { createEmptyFile, markerOf, PathGuard } from "./guard/path-guard.js";
 import { agreeOnSource } from "./source-agreement.js";
 import { NO_SOURCE } from "./source-survey.js";
+
+export type BackupVerdict =
+  | { readonly kind: "allowed" }
+  | { readonly kind: "waiting"; readonly reason: string; readonly retryMs: number }
+  | { readonly kind: "refused"; readonly reason: string };
+
+/** AF-4: keeps a new database from taking the place of the one in its backup. */
+export interface BackupCheck {
+  /** Why the node does not start yet. */
+  readonly pendingStart: string | undefined;
+  /** @param history - the id of the new database, which may have begun to write the backup */
+  beforeCreate(history: string | undefined): Promise<BackupVerdict>;
+}
+
+interface FileAdoptionDeps extends AdoptionDeps {
+  /** Undefined if there is no backup. */
+  readonly backupCheck?: BackupCheck | undefined;
+}
 
 /**
  * Starts the database from the file that an application opens through the drivers. Unlike the option
@@ -24,6 +46,10 @@ import { NO_SOURCE } from "./source-survey.js";
 export class FileAdoption extends Adoption {
   readonly #file: string;
   readonly #guard: PathGuard;
+  readonly #backupCheck: BackupCheck | undefined;
+  /** Why no database may start from this member's path. It can still join one that exists. */
+  #unguardable: string | undefined;
+  #wasCreatedByCommand = false;
   /** The stamp of the file when it was last copied. */
   #copiedStamp: string | undefined;
   #hasTables = false;
@@ -31,14 +57,17 @@ export class FileAdoption extends Adoption {
   #hasOpened = false;
   #lastOpen: Promise<unknown> = Promise.resolve();
 
-  constructor(deps: AdoptionDeps) {
+  constructor(deps: FileAdoptionDeps) {
     super(deps);
     const { definition, machine, logger } = deps;
     this.#file = definition.from as string;
+    this.#backupCheck = deps.backupCheck;
     this.#guard = new PathGuard({
       file: this.#file,
       dataDir: dirname(dirname(machine.file)),
       isTrial: definition.isTrial === true,
+      isSupervised: definition.isSupervised === true,
+      hasBackup: deps.backupCheck !== undefined,
       logger,
       level: () => machine.format().level,
       hasTables: () => this.#hasTables,
@@ -49,15 +78,25 @@ export class FileAdoption extends Adoption {
     const file = this.#file;
     const found = examinePath(file);
     const marker = found.kind === "guard" ? file : [markerOf(file)].find(existsSync);
-    if (marker !== undefined) this.survey.own = { checksum: null, marker };
-    else if (found.kind === "file" && (await this.deps.read(isNew))) await this.#copy(found.stamp);
-    else this.survey.own = NO_SOURCE;
+    const attributes = found.kind === "guard" ? found.guard.attributes : undefined;
+    if (marker !== undefined) this.survey.own = { checksum: null, marker, attributes };
+    else if (!(await this.deps.read(isNew))) this.survey.own = NO_SOURCE;
+    else {
+      // An empty start needs no writable directory, but a mounted file is expected to keep the data.
+      this.#unguardable = this.#whyUnguardable(
+        found.kind === "file" ? checkGuardable : checkNotMounted,
+      );
+      if (this.#unguardable !== undefined) return;
+      if (found.kind === "file") await this.#copy(found.stamp);
+      else this.survey.own = NO_SOURCE;
+    }
   }
 
   override async run(): Promise<void> {
-    const { read, machine, replicator } = this.deps;
+    const { read, machine } = this.deps;
     while (await read(isNew)) await this.#tryToStart();
-    this.#guard.history = (await replicator.health()).history?.id ?? undefined;
+    this.#guard.history = await this.#historyId();
+    await this.#learnAttributes();
     await this.#reconcile();
     machine.feed.listeners.add(this.#onApplied);
     this.#isSetUp = true;
@@ -78,7 +117,13 @@ export class FileAdoption extends Adoption {
   }
 
   override problems(): readonly HealthProblem[] {
-    return this.#isSetUp ? [...super.problems(), ...this.#guard.problems()] : [];
+    if (!this.#isSetUp) return [];
+    const created = this.#wasCreatedByCommand && createdPastPreload(this.#file);
+    return [
+      ...super.problems(),
+      ...this.#guard.problems(),
+      ...problemIf("sqlite_file_created", created, { remedy: { text: EXPORT_RECIPE } }),
+    ];
   }
 
   override checkRefusal(): void {
@@ -103,6 +148,20 @@ export class FileAdoption extends Adoption {
       // The next open and the health report examine the path again, and report the cause.
     }
   };
+
+  async #historyId(): Promise<string | undefined> {
+    return (await this.deps.replicator.health()).history?.id ?? undefined;
+  }
+
+  /** `nornicctl sqlite leave` may run on a member that never had the original. */
+  async #learnAttributes(): Promise<void> {
+    if (!this.#guard.mayGuard || examinePath(this.#file).kind !== "nothing") return;
+    if ((await this.deps.read(readMetadata)).adopted === null) return;
+    const reports = [...(await this.survey.collect()).values()];
+    const attributes = reports.find((report) => report?.attributes)?.attributes;
+    this.#guard.attributes = attributes;
+    this.survey.own = { ...NO_SOURCE, attributes };
+  }
 
   async #reconcile(): Promise<void> {
     const found = examinePath(this.#file);
@@ -129,10 +188,21 @@ export class FileAdoption extends Adoption {
     if (stamp !== this.#copiedStamp) await this.#dropCopy();
     const identity = this.source ?? (await this.#identify());
     if (identity === undefined) return false;
-    if (identity.isEmpty) return !this.#guard.wasGuarded;
-    if (await read(isUnused)) await replicator.read("QUORUM");
+    if (identity.isEmpty && this.#guard.wasGuarded) return false;
+    if (isBlank(identity)) return true;
+    const wasUnused = await read(isUnused);
+    if (wasUnused) await replicator.read("QUORUM");
     while (await read(isUnused)) await this.#tryToAdopt(stamp);
-    return !(await this.differs(identity));
+    if (await this.differs(identity)) return false;
+    if (wasUnused && this.#isSetUp) this.#reportCreation();
+    return true;
+  }
+
+  /** The step that has created the file will find the guard file at the next start. */
+  #reportCreation(): void {
+    const text = `[sqlite] ${createdPastPreload(this.#file)}: ${EXPORT_RECIPE}`;
+    this.deps.logger.log("warn", "sqlite_file_created", text);
+    this.#wasCreatedByCommand = true;
   }
 
   /** @returns undefined if the file is not a database, and so cannot be the original */
@@ -146,7 +216,11 @@ export class FileAdoption extends Adoption {
   /** The log accepts one upload at a time, and no other file once that one is complete. */
   async #tryToAdopt(stamp: string): Promise<void> {
     const { replicator, timers } = this.deps;
-    if (this.source === undefined) await this.#copy(stamp);
+    if (this.source === undefined) {
+      const unguardable = this.#whyUnguardable(checkGuardable);
+      if (unguardable !== undefined) throw invalid(unguardable);
+      await this.#copy(stamp);
+    }
     try {
       if (this.source !== undefined) await this.send(this.source);
     } catch (error) {
@@ -158,15 +232,24 @@ export class FileAdoption extends Adoption {
   }
 
   /** AF-2: without a guard file, a cluster that loses its disks would adopt the stale file again. */
-  async #copy(stamp: string): Promise<void> {
+  #whyUnguardable(check: (file: string) => void): string | undefined {
     try {
-      if (!this.deps.definition.isTrial) checkGuardable(this.#file);
+      if (!this.deps.definition.isTrial) check(this.#file);
+      return undefined;
     } catch (error) {
-      throw invalid(
-        `${this.#file} was not adopted, because it cannot become a guard file (${messageOf(error)}): make its directory writable, or copy it to a volume`,
-      );
+      const remedy = hasCode(error, "EBUSY")
+        ? "mount the directory that holds it, instead of the single file"
+        : "make its directory writable, or copy it to a volume";
+      return `${this.#file} was not adopted, because it cannot become a guard file (${messageOf(error)}): ${remedy}`;
     }
-    await this.copySource(this.#file);
+  }
+
+  async #copy(stamp: string): Promise<void> {
+    const source = await this.copySource(this.#file);
+    const { checksum, header } = source;
+    this.survey.own = isBlank(source)
+      ? NO_SOURCE
+      : { checksum, header, marker: null, attributes: attributesOf(this.#file) };
     this.#copiedStamp = stamp;
   }
 
@@ -178,16 +261,30 @@ export class FileAdoption extends Adoption {
   async #tryToStart(): Promise<void> {
     const { replicator, timers, read, commit, onWaiting } = this.deps;
     this.checkRefusal();
-    // The first barrier gives this node the membership. The second shows whether a reported marker
-    // comes from this cluster's own adoption.
+    // The first barrier gives this node the membership. The second shows whether a reported marker,
+    // or the backup's content, comes from this cluster's own adoption.
     await replicator.read("QUORUM");
     if (!(await read(isNew))) return;
+    if (this.#unguardable !== undefined) return this.survey.refuse(this.#unguardable, "INVALID");
     const agreement = agreeOnSource(await this.survey.collect());
+    const isSender = agreement.kind === "adopt" && agreement.sender === replicator.nodeId();
+    const backup =
+      isSender || agreement.kind === "empty"
+        ? await this.#backupCheck?.beforeCreate(await this.#historyId())
+        : undefined;
     await replicator.read("QUORUM");
     if (!(await read(isNew))) return;
     if (agreement.kind === "refused") return this.survey.refuse(agreement.reason);
+    // An adoption that has begun has passed this check, and the backup may hold its chunks.
+    if ((await read(readMetadata)).upload === null) {
+      if (backup?.kind === "refused") return this.survey.refuse(backup.reason);
+      if (backup?.kind === "waiting") {
+        onWaiting(backup.reason);
+        return delay(timers, backup.retryMs);
+      }
+    }
     if (agreement.kind === "empty") return commit(["declare", STARTED_EMPTY, [], false]);
-    if (agreement.kind === "adopt" && agreement.sender === replicator.nodeId() && this.source) {
+    if (isSender && this.source) {
       onWaiting(`${this.#file} is being adopted`);
       return this.send(this.source);
     }

@@ -23,6 +23,13 @@ it("AF-1 starts empty only without any file, and adopts only a file that no memb
     expect(decide(cluster, [2, 0, 1])).toMatchObject({ sender: `${cluster.search(/[AB]/)}` });
 });
 
+it("AF-1 compares the headers of the files, where both releases report them", () => {
+  const withHeaders = (...headers: (string | undefined)[]) =>
+    agreeOnSource(new Map(headers.map((header, at) => [`${at}`, { ...REPORTS.A, header }]))).kind;
+  expect(withHeaders("7,0", "8,0")).toBe("refused");
+  expect(withHeaders("7,0", undefined, "7,0")).toBe("adopt");
+});
+
 it("AF-2 refuses a new cluster if any member has a marker", () => {
   for (const cluster of CLUSTERS.filter((one) => one.includes("M")))
     expect(decide(cluster).kind).toBe("refused");

@@ -3,10 +3,16 @@
  * member sends one until it has all reports. The log then accepts only the first adoption.
  */
 
+import type { FileAttributes } from "./guard/file-attributes.js";
+
 /** What a member found when it started. This is a peer format. */
 export interface SourceReport {
-  /** Null if the member has no file, or one without tables. */
+  /** Null if the member has no file, or a blank one. */
   readonly checksum: string | null;
+  /** See `SourceIdentity`. Absent without a file, and from 0.8.0. */
+  readonly header?: string | undefined;
+  /** Those of the adopted file, as far as the member knows them. */
+  readonly attributes?: FileAttributes | undefined;
   /** The path of a guard file, or of the marker of an adoption by 0.7.0; null if there is none. */
   readonly marker: string | null;
 }
@@ -33,7 +39,9 @@ export function agreeOnSource(reports: SourceReports): Agreement {
     return { kind: "waiting", reason };
   }
   const holders = members.filter((name) => reports.get(name)?.checksum);
-  if (new Set(holders.map((name) => reports.get(name)?.checksum)).size > 1) {
+  const differ = (field: "checksum" | "header"): boolean =>
+    new Set(holders.flatMap((name) => reports.get(name)?.[field] ?? [])).size > 1;
+  if (differ("checksum") || differ("header")) {
     const reason = `nothing was adopted, because the files of ${holders.join(", ")} differ: stop these members, keep the right file, move the others away, and start again`;
     return { kind: "refused", reason };
   }

@@ -1,5 +1,5 @@
 import type { AnyReplicator } from "../../replication/client/index.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { type ErrorCode, ReplicationError } from "../../replication/errors.js";
 import type { SourceReport, SourceReports } from "./source-agreement.js";
 
 /** The topic, the request and the response are a peer format. */
@@ -33,9 +33,9 @@ export class SourceSurvey {
   }
 
   /** Notifies the other members, which would otherwise wait for this one after it has stopped. */
-  async refuse(refusal: string): Promise<never> {
+  async refuse(refusal: string, code: ErrorCode = "CONFLICT"): Promise<never> {
     await this.#call({ refusal });
-    throw new ReplicationError("CONFLICT", refusal);
+    throw new ReplicationError(code, refusal);
   }
 
   async #call(request: Request): Promise<[string, SourceReport | null][]> {

@@ -12,6 +12,8 @@ export interface CheckedDefinition {
   readonly isApplicationFile?: boolean;
   /** The launcher runs the application, and its file must stay as it is. */
   readonly isTrial?: boolean;
+  /** The node belongs to `run`, and so does not share its output with the application. */
+  readonly isSupervised?: boolean;
   readonly baseline: number | undefined;
   readonly transactions: TransactionFunctions;
   readonly version: number;

@@ -8,7 +8,7 @@ import type { Logger } from "../../runtime/index.js";
 import { type Clock, delay, type Timers } from "../../runtime/time.js";
 import { settleVersion } from "../../state-machine/versions.js";
 import { Adoption } from "../adoption/adoption.js";
-import { FileAdoption } from "../adoption/file-adoption.js";
+import { type BackupCheck, FileAdoption } from "../adoption/file-adoption.js";
 import { type CheckedDefinition, migrationError } from "../api/definition.js";
 import type { Connection } from "../file/connection.js";
 import { appliedMigrations, readMetadata } from "../file/metadata.js";
@@ -28,6 +28,7 @@ export interface SetupDeps {
   readonly machine: SqliteMachine;
   readonly sender: Sender;
   readonly definition: CheckedDefinition;
+  readonly backupCheck?: BackupCheck | undefined;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -38,8 +39,7 @@ export interface SetupDeps {
  * nodes may run it at once. A node that has applied all steps needs no leader.
  */
 export class Setup {
-  /** Why the setup has not finished. */
-  reason = "no leader has responded";
+  #reason = "no leader has responded";
   /** True if the last attempt failed for want of other nodes, or of their handover. */
   lacksPeers = false;
   #hasMigrated = false;
@@ -53,9 +53,14 @@ export class Setup {
       read: (read) => this.#read(read),
       commit: (body) => this.#commit(body),
       onWaiting: (reason) => {
-        this.reason = reason;
+        this.#reason = reason;
       },
     });
+  }
+
+  /** Why the setup has not finished. */
+  get reason(): string {
+    return this.#deps.backupCheck?.pendingStart ?? this.#reason;
   }
 
   /** The checks that need no cluster. Call once the node has started, which may restore it. */
@@ -84,7 +89,7 @@ export class Setup {
       } catch (error) {
         if (!(error instanceof ReplicationError && isRetried(error.code))) throw error;
         this.adoption.checkRefusal();
-        this.reason = error.message;
+        this.#reason = error.message;
         // A standalone node refuses writes until it has taken its backup over.
         const lacksBackup =
           error.code === "NO_LEADER" && this.#deps.replicator.mode() === "standalone";

@@ -60,9 +60,9 @@ import { checkLasting, classifyWrite, needsUpgrade } from "../sql/classify.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { changeCodec } from "./changes.js";
 import { ReaderPermit, type ReadPass } from "./reader-permit.js";
-import { Setup } from "./setup.js";
+import { Setup, type SetupDeps } from "./setup.js";
 
-export interface SqliteNodeDeps extends RuntimeDeps {
+export interface SqliteNodeDeps extends RuntimeDeps, Pick<SetupDeps, "backupCheck"> {
   readonly replicator: AnyReplicator;
   readonly machine: SqliteMachine;
   readonly definition: CheckedDefinition;

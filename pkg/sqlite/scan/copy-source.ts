@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { invalid } from "../errors.js";
 import { describeObject, schemaObjects, storedTables } from "../file/catalog.js";
 import { type Connection, selectColumn, withConnection } from "../file/connection.js";
+import { readStart } from "../file/file-header.js";
 import { findLocalTable } from "../sql/local-state.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import { createClockGuards } from "../writer/clock-guards.js";
@@ -11,12 +12,31 @@ import { SchemaInfo } from "../writer/schema-info.js";
 const PARTS = ["", "-wal", "-journal"];
 /** The header names the SQLite version that last wrote the file, so it is not hashed. */
 const HEADER_BYTES = 100;
+const USER_VERSION_OFFSET = 60;
+const APPLICATION_ID_OFFSET = 68;
 const SMALL_BYTES = 1024 * 1024;
 
 export interface SourceIdentity {
   readonly checksum: string;
   /** True if it has no schema, like the file that SQLite creates for a path that does not exist. */
   readonly isEmpty: boolean;
+  /** `user_version` and `application_id`, which the checksum omits. This text is a format. */
+  readonly header: string;
+}
+
+/** Whether the file holds nothing that an application has set. */
+export function isBlank({ isEmpty, header }: SourceIdentity): boolean {
+  return isEmpty && header === "0,0";
+}
+
+/**
+ * Whether the file may hold something that the adopted one did not.
+ * @param adopted - the checksum of that file and, if its release recorded it, `/` and its header
+ */
+export function differsFromAdopted(identity: SourceIdentity, adopted: string | null): boolean {
+  const [id = "", header] = adopted?.split("/") ?? [];
+  if (header === undefined ? identity.isEmpty : isBlank(identity)) return false;
+  return !id.startsWith(identity.checksum) || (header ?? identity.header) !== identity.header;
 }
 
 /**
@@ -45,7 +65,7 @@ export async function identifySource(source: string, scratch: string): Promise<S
     (part) => fs.statSync(file + part, { throwIfNoEntry: false })?.size,
   );
   if (size <= SMALL_BYTES || journals.some(Boolean)) return copyAndIdentify(file, scratch);
-  return { checksum: await fileChecksum(file), isEmpty: false };
+  return { checksum: await fileChecksum(file), isEmpty: false, header: headerOf(file) };
 }
 
 export async function fileChecksum(file: string): Promise<string> {
@@ -61,7 +81,12 @@ async function copyAndIdentify(source: string, target: string): Promise<SourceId
     connection.exec("PRAGMA journal_mode = WAL; PRAGMA journal_mode = DELETE");
     return schemaObjects(connection).length === 0;
   });
-  return { checksum: await fileChecksum(target), isEmpty };
+  return { checksum: await fileChecksum(target), isEmpty, header: headerOf(target) };
+}
+
+function headerOf(file: string): string {
+  const bytes = readStart(file, HEADER_BYTES);
+  return [USER_VERSION_OFFSET, APPLICATION_ID_OFFSET].map((at) => bytes.readInt32BE(at)).join();
 }
 
 function copyParts(source: string, target: string): void {

@@ -58,12 +58,9 @@ export async function awaitFounding(
   system: NodeSystem,
   logger: Logger,
 ): Promise<Founding | undefined> {
-  const { mode, raft, ha, nodeId, cluster } = config;
+  const { cluster } = config;
   const { clock, fileSystem } = system;
-  if (isOneRaftGroup(config) ? !raft.bootstrap : mode === "ha_standby" && ha.role !== "primary")
-    return undefined;
-  const peers = configuredPeers({ ...config, raft: { ...raft, join: [] } });
-  const seeds = [...peers, ...remoteMembers(config.region)];
+  if (!mayBootstrap(config)) return undefined;
   const marker = join(cluster.dataDir, FILES.restoreDeferred);
   const startMs = clock.monotonicMs();
   const hasBackup = once(() => mayHoldWrites(config));
@@ -71,7 +68,7 @@ export async function awaitFounding(
   let listener: Transport | undefined;
   try {
     while (clock.monotonicMs() < startMs + WAIT_MS_MAX) {
-      const reports = await surveyMembers(system, config, nodeId ?? "restoring", seeds);
+      const reports = await surveyPeers(config, system);
       const decision = decide(config, reports);
       if (!("reason" in decision)) {
         if (fileSystem.exists(marker) && !(await hasBackup())) await removeFile(fileSystem, marker);
@@ -90,14 +87,47 @@ export async function awaitFounding(
       if (decision.reason !== reason)
         logger.log("info", "cluster_awaited", text, { reason: decision.reason });
       reason = decision.reason;
-      const isRefused = reports.some((one) => "error" in one && one.isRefusal);
-      await delay(system.timers, isRefused ? REFUSED_ROUND_MS : ROUND_MS);
+      await delay(system.timers, pauseAfter(reports));
     }
   } finally {
     await listener?.close();
   }
   const message = `the node is empty and does not start, because its peers may have newer data than the backup: ${reason}`;
   throw new ReplicationError("NO_LEADER", message, { hint: "start all nodes together" });
+}
+
+export type Role =
+  | { readonly kind: "founder" | "joiner" }
+  /** The peers that respond are empty, but not all do. */
+  | { readonly kind: "unknown"; readonly reason: string; readonly retryMs: number };
+
+/** One round of `awaitFounding`: whether this empty node is the one that would start a new cluster. */
+export async function surveyRole(config: Config, system: NodeSystem): Promise<Role> {
+  if (!mayBootstrap(config)) return { kind: "joiner" };
+  const reports = await surveyPeers(config, system);
+  const decision = decide(config, reports);
+  if (decision.kind === "restore") return { kind: "founder" };
+  const responses = reports.filter((one) => "health" in one);
+  if (decision.kind !== "wait" || obstaclesOf(config, responses).length > 0)
+    return { kind: "joiner" };
+  return { kind: "unknown", reason: decision.reason, retryMs: pauseAfter(reports) };
+}
+
+function mayBootstrap(config: Config): boolean {
+  const { mode, raft, ha } = config;
+  return isOneRaftGroup(config)
+    ? Boolean(raft.bootstrap)
+    : mode !== "ha_standby" || ha.role === "primary";
+}
+
+function surveyPeers(config: Config, system: NodeSystem): Promise<readonly MemberReport[]> {
+  const peers = configuredPeers({ ...config, raft: { ...config.raft, join: [] } });
+  const seeds = [...peers, ...remoteMembers(config.region)];
+  return surveyMembers(system, config, config.nodeId ?? "restoring", seeds);
+}
+
+function pauseAfter(reports: readonly MemberReport[]): number {
+  return reports.some((one) => "error" in one && one.isRefusal) ? REFUSED_ROUND_MS : ROUND_MS;
 }
 
 /** Whether an earlier start left the restore to another node, and has received no entry since. */

@@ -1,7 +1,6 @@
 import { existsSync, rmSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { type Catalog, isUnused } from "../../backup/catalog.js";
+import { join } from "node:path";
+import { type Catalog, isBlank } from "../../backup/catalog.js";
 import { BackupError } from "../../backup/errors.js";
 import { ClaimFile } from "../../backup/ownership/claim-file.js";
 import { grantOf, requestHandover } from "../../backup/ownership/request-handover.js";
@@ -22,6 +21,7 @@ import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
 import { type NodeSystem, nodeSystem } from "../node-system.js";
+import { requireVolume } from "./backup-content.js";
 import { awaitFounding, isRestoreDeferred } from "./empty-cluster.js";
 import { backupContent, stageApplication } from "./stage-application.js";
 
@@ -82,12 +82,7 @@ export async function withBackup(
   const { location, encryptionKey } = toBackupAccess(config, url);
   const store = await openStore(location, systemTimers, systemRandom);
   try {
-    // A directory store lists a volume that is not mounted as empty.
-    const parent = location.s3 === undefined ? dirname(fileURLToPath(url)) : undefined;
-    if (parent !== undefined && !existsSync(parent)) {
-      const hint = "mount the backup's volume, or create the directory for a first start";
-      throw new BackupError("BACKUP_UNAVAILABLE", `${parent} does not exist`, hint);
-    }
+    requireVolume(location);
     await use(new Repository(store, encryptionKey, systemRandom));
   } catch (cause) {
     if (!(cause instanceof BackupError)) throw cause;
@@ -148,10 +143,7 @@ async function latestState(
   kind: StoredKind,
 ) {
   const { histories, nested } = catalog;
-  const isBlank = histories.every(
-    (one) => isUnused(one) && one.end.index === (one.segments.at(-1)?.index ?? 0),
-  );
-  if (isBlank && nested.length === 0) return undefined;
+  if (histories.every(isBlank) && nested.length === 0) return undefined;
   const history = chooseHistory(catalog, repository.store.url, {});
   const plan = planRecovery(history, history.end.index);
   const { clusterId, model, sizeBytes } = await originOf(plan, repository);

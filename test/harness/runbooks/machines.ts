@@ -104,6 +104,7 @@ export class Machines {
     return [
       ["/etc/nornic", this.settingsOf(id)],
       ["/var/lib/nornic", this.dataOf(id)],
+      ["/var/lib/app", path.join(this.#folder, id, "app")],
       ["/var/backups", this.#backups],
       ...this.#addresses,
     ];

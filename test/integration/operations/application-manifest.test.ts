@@ -1,4 +1,5 @@
 import { mkdirSync, writeFileSync } from "node:fs";
+import { matchesGlob } from "node:path";
 import { expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
@@ -16,7 +17,9 @@ import { repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 const DOCKERFILE = readExample("Dockerfile");
-const OBJECTS = parseAllDocuments(readExample("kubernetes.yaml")).map((one) => one.toJS());
+const OBJECTS = parseAllDocuments(readExample("kubernetes.yaml").replaceAll("#backup ", "")).map(
+  (one) => one.toJS(),
+);
 const { metadata, spec } = OBJECTS.find(({ kind }) => kind === "StatefulSet");
 const PROXY = OBJECTS.find(({ kind }) => kind === "ConfigMap").data["haproxy.cfg"];
 const [container] = spec.template.spec.containers;
@@ -29,6 +32,37 @@ function environmentOf(pod: string): Record<string, string> {
     env[name] = value?.replace(/\$\((\w+)\)/g, (_, other) => env[other]) ?? pod;
   return env;
 }
+
+it.each(["Deployment", "StatefulSet"])(
+  "the manifest's %s meets the Pod Security Standard restricted, and survives the loss of a machine",
+  (kind) => {
+    const { selector, template } = OBJECTS.find((one) => one.kind === kind).spec;
+    expect(template.spec).toMatchObject({
+      securityContext: {
+        runAsNonRoot: true,
+        runAsUser: expect.any(Number),
+        seccompProfile: { type: "RuntimeDefault" },
+      },
+      topologySpreadConstraints: [{ labelSelector: selector }],
+      containers: [
+        { securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } } },
+      ],
+    });
+    const budgets = OBJECTS.filter((one) => one.kind === "PodDisruptionBudget");
+    expect(budgets.map(({ spec }) => spec)).toContainEqual({ maxUnavailable: 1, selector });
+  },
+);
+
+it("the image keeps the file outside the data directory, and contains no database", () => {
+  const env = environmentOf(PODS[0]);
+  expect(`${env.NORNICDB_SQLITE_FILE}/`.startsWith(`${env.NORNICDB_DATA_DIR}/`)).toBe(false);
+  const patterns = readExample("Dockerfile.dockerignore").match(/^[^#\n].*/gm);
+  const isIgnored = (file: string) => patterns.some((one) => matchesGlob(file, one));
+  const data =
+    "app.db db/app.db db/app.db-wal prisma/dev.sqlite a.sqlite3 db/a.db.original db/a.db.nornic backup";
+  expect(data.split(" ").filter((file) => !isIgnored(file))).toEqual([]);
+  expect(["app.mjs", "src/users.db.ts", "src/backup"].filter(isIgnored)).toEqual([]);
+});
 
 it("the manifest's members serve the example behind its proxy, through a rollout", {
   ...requires("haproxy"),
@@ -44,8 +78,12 @@ it("the manifest's members serve the example behind its proxy, through a rollout
   const urlOf = (pod: string, port: string) =>
     `http://127.0.0.1:${portOf(pod, container.ports.find(({ name }) => name === port).containerPort)}`;
   const start = (pod: string) => {
-    const given = environmentOf(pod);
-    expect(() => loadConfig({ env: given })).not.toThrow();
+    const shipped = environmentOf(pod);
+    expect(loadConfig({ env: shipped }).config.backup.restoreIfEmpty).toBe(true);
+    const given = {
+      ...Object.fromEntries(Object.entries(shipped).filter(([name]) => !name.includes("_S3_"))),
+      NORNICDB_BACKUP_URL: `file://${cwd}/backup`,
+    };
     const addresses = new RegExp(`(?:0.0.0.0|([\\w-]+).${spec.serviceName}):(\\d+)`, "g");
     const text = JSON.stringify({ ...given, PORT: `${portOf(pod, given.PORT)}` })
       .replace(addresses, (_, host = pod, port) => `127.0.0.1:${portOf(host, port)}`)
@@ -53,7 +91,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
       .replaceAll('"/secrets', `"${cwd}`);
     const env = JSON.parse(text);
     // The volume.
-    mkdirSync(env.NORNICDB_DATA_DIR, { recursive: true });
+    mkdirSync(`${cwd}/${pod}`, { recursive: true });
     const command = JSON.parse(DOCKERFILE.split("\nCMD ")[1]);
     return { ...startMember(cwd, command, env, urlOf(pod, "admin")), env };
   };

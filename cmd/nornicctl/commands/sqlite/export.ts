@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
+import { formatList } from "../../../../pkg/base/index.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { sqliteFile } from "../../../../pkg/data-dir/layout.js";
+import { directoriesIn, sqliteFile } from "../../../../pkg/data-dir/layout.js";
+import { ownPaths } from "../../../../pkg/data-dir/own-paths.js";
 import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
 import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
 import { restoreSqliteFile } from "../../../../pkg/wiring/restore/sqlite-file.js";
@@ -50,8 +52,11 @@ export async function sqliteLeave(options: SettingsOptions, io: Io): Promise<Com
       "set NORNICDB_SQLITE_FILE",
     );
   const exported = await whileStopped(loaded, (write) => replaceGuard(file, write));
-  const next = `start the application without run or the preload; ${config.dataDir} is unchanged, and can then be deleted`;
-  return resultOf({ file, ...exported, next });
+  // The data directory may hold the file that was just written, a backup, or uploads.
+  const obsolete = ownPaths(directoriesIn(config), STORED_SQLITE, file);
+  const next = `start the application without run or the preload; the node's own files are unchanged, and can then be deleted: ${formatList(obsolete)}`;
+  const result = resultOf({ file, ...exported, next });
+  return { ...result, json: { ...result.json, obsolete } };
 }
 
 function resultOf(json: Exported & { file: string; next?: string }): CommandResult {

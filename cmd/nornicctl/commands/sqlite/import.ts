@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { copyForImport } from "../../../../pkg/wiring/sqlite/node/plain-files.js";
+import { copyForImport } from "../../../../pkg/wiring/sqlite/node/import-source.js";
 import { EXIT } from "../../../exit-codes.js";
 import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";
@@ -15,6 +15,8 @@ import { show } from "../../response-fields.js";
 /** Longer than a failover, and than the restart of a member. */
 const RETRY_MS = 60_000;
 const RETRY_PAUSE_MS = 250;
+const AFTER_REFUSAL =
+  "remove that cause, and import again; if the application keeps writing, stop its clients from the export to the import";
 
 export interface ImportOptions {
   readonly yes?: boolean | undefined;
@@ -53,7 +55,8 @@ export async function sqliteImport(
       { client, io, copy, bytes, since },
       Number(chunkBytes),
     );
-    const json = { file, tables, position, previous };
+    const warning = `${file} has no tables, so the database is now empty; to undo that, import ${show(previous)}`;
+    const json = { file, tables, position, previous, ...(tables === 0 && { warning }) };
     return {
       exit: EXIT.ok,
       json,
@@ -106,6 +109,8 @@ async function post(client: Client, path: string, body: Json): Promise<Json> {
       return await client.json(`/admin/sqlite/${path}`, { method: "POST", body, timeoutMs });
     } catch (error) {
       deadlineMs ??= performance.now() + RETRY_MS;
+      if (error instanceof Failure && error.code === "CONFLICT")
+        throw new Failure(error.exit, error.code, error.message, AFTER_REFUSAL, { cause: error });
       if (!(error instanceof Failure && mayPass(error)) || performance.now() > deadlineMs)
         throw error;
       client.useNextEndpoint();

@@ -164,7 +164,8 @@ export function continueFrom(incident: Incident, selection: Selection, keep?: st
 function afterRebuild(incident: Incident): string {
   if (supersedes(incident)) return afterRecovery(incident);
   if (incident.peers.length === 0) return START;
-  return "stop each other member that has data, and run nornicctl rejoin --yes there; start all nodes, and run doctor again";
+  const others = formatList(incident.peers.map(({ id }) => id));
+  return `stop each other member that has data, and run nornicctl rejoin --yes there: ${others} must not keep serving what they have; start all nodes, and run doctor again`;
 }
 
 function referTo({ self, node, lost }: Incident, peer: string, keep: string | undefined): string {

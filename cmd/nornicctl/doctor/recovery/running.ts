@@ -1,3 +1,4 @@
+import { formatList } from "../../../../pkg/base/index.js";
 import type {
   HealthProblem,
   ProblemCode,
@@ -137,13 +138,21 @@ const ASSESSMENTS: Readonly<Record<string, Assess>> = {
       },
       backup: {
         loses: "the writes that only this node has, which are set aside",
-        next: "stop the node, and run nornicctl doctor --keep backup --yes",
+        next: keepBackup(idsOf(health.peers)),
       },
     },
   }),
 };
 
 const idsOf = (members: unknown): string[] => list(members).map(({ id }) => show(id));
+
+/** A member that keeps running would go on serving the data that the restore replaces. */
+function keepBackup(others: readonly string[]): string {
+  const restore = "run nornicctl doctor --keep backup --yes";
+  if (others.length === 0) return `stop the node, and ${restore}`;
+  const names = formatList(others);
+  return `stop this node and ${names}; here, ${restore}; on ${names}, run nornicctl rejoin --yes; then start all of them`;
+}
 
 function yieldThere(other: string, own: string, loses: string): Remedy {
   return { loses, next: `in region ${other}, run nornicctl doctor --keep ${own} --yes` };

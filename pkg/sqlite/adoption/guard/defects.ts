@@ -14,6 +14,17 @@ export function notAdopted(file: string): string {
   return `a program has written ${file} without the preload, and the replicated database is empty: run the application with the preload and better-sqlite3 or sqlite3, whose next open adopts the file`;
 }
 
+export function createdPastPreload(file: string): string {
+  return `${file} was adopted, but the command has written it without the preload. If that step runs at every start, as a migration tool with its own SQLite does, every later start fails with "file is not a database"`;
+}
+
+export const EXPORT_RECIPE =
+  "remove such a step from the command, and run it on an export: nornicctl sqlite export copy.db, then the tool on copy.db, then nornicctl sqlite import copy.db --if-unchanged-since POSITION. A step that only copies a template to a missing file needs no change";
+
+export function noBackup(file: string): string {
+  return `no backup is configured, and a copy of ${file} saves no data, because it is a guard file`;
+}
+
 export function trialDiffers(file: string): string {
   return `${file} differs from the database of this trial: to try it again with that file, delete the launcher's data directory`;
 }

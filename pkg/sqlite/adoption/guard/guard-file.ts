@@ -9,13 +9,22 @@ import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.js";
 import { hasCode, systemError } from "../../../runtime/node/system-error.js";
 import { isMountPoint } from "../../../runtime/node/volume.js";
+import {
+  attributesOf,
+  type FileAttributes,
+  PERMISSION_BITS,
+  PRIVATE_MODE,
+  setAccess,
+} from "./file-attributes.js";
 
-/** The first line and the three fields are a format. */
+/** The first line and the fields are a format. */
 const FIRST_LINE = "This is not a database: nornic-replication replicates the one that was here.\n";
 const BYTES_MAX = 16 * 1024;
 /** The size of a SQLite file is a multiple of this. */
 const PAGE_BYTES_MIN = 512;
 const JOURNALS = ["-wal", "-journal"];
+const OWNER_READS = 0o400;
+const STICKY = 0o1000;
 
 export interface Guard {
   /** The id of the database; undefined if the node did not know it yet. */
@@ -23,6 +32,8 @@ export interface Guard {
   readonly dataDir: string;
   /** The name under which the file that was here is kept. */
   readonly original?: string | undefined;
+  /** Those of the plain file. Release 0.8.0 did not record them. */
+  readonly attributes?: FileAttributes | undefined;
 }
 
 export type PathContent =
@@ -51,13 +62,20 @@ export function examinePath(file: string): PathContent {
  */
 export function placeGuard(path: string, given: Guard): Guard {
   const file = canonicalPath(path);
-  if (isMountPoint(file)) throw systemError("EBUSY", "it is a mount point");
+  checkNotMounted(file);
   fs.mkdirSync(dirname(file), { recursive: true });
-  const original = examinePath(file).kind === "file" ? keep(file) : given.original;
-  const guard = { ...given, original };
+  const { kind } = examinePath(file);
+  const replaced = statOf(file);
+  const modeHere = (replaced?.mode ?? PRIVATE_MODE) & PERMISSION_BITS;
+  const guard = { ...given };
+  if (kind === "file")
+    Object.assign(guard, { attributes: attributesOf(file), original: keep(file) });
+  else if (kind === "nothing") guard.attributes ??= { mode: modeHere, isWal: false };
+  const mode = (kind === "nothing" && guard.attributes?.mode) || modeHere;
   const temporary = `${file}.guard-${process.pid}`;
   try {
-    fs.writeFileSync(temporary, textOf(guard), { flush: true });
+    fs.writeFileSync(temporary, textOf(guard), { flush: true, mode: PRIVATE_MODE });
+    setAccess(temporary, mode | OWNER_READS, replaced);
     syncDirectoryNow(dirname(file));
     fs.renameSync(temporary, file);
   } finally {
@@ -79,9 +97,34 @@ export function removeKeptJournals(path: string, { original }: Guard): void {
   if (!fs.existsSync(`${file}-wal`)) fs.rmSync(`${file}-shm`, { force: true });
 }
 
-/** @throws the reason why `placeGuard` cannot create its files */
+/** @throws the reason why `placeGuard` would fail */
 export function checkGuardable(path: string): void {
-  fs.rmdirSync(fs.mkdtempSync(`${canonicalPath(path)}.original-journal`));
+  const file = canonicalPath(path);
+  checkNotMounted(file);
+  fs.rmdirSync(fs.mkdtempSync(`${file}.original-journal`));
+  const directory = fs.statSync(dirname(file));
+  const mayRename = [0, directory.uid, statOf(file)?.uid].includes(process.geteuid?.() ?? 0);
+  if (directory.mode & STICKY && !mayRename)
+    throw systemError("EPERM", "another user owns it, and its directory has the sticky bit");
+}
+
+/**
+ * A container can mount a single file, which no rename replaces.
+ * @throws Error with code `EBUSY`
+ */
+export function checkNotMounted(path: string): void {
+  if (isMountPoint(canonicalPath(path))) throw systemError("EBUSY", "it is a mount point");
+}
+
+/** The attributes that the plain file gets back. They allow no access that the guard file denies. */
+export function plainAttributes(path: string): FileAttributes {
+  const file = canonicalPath(path);
+  const found = examinePath(file);
+  const { attributes, original }: Partial<Guard> = found.kind === "guard" ? found.guard : {};
+  const kept = `${dirname(file)}/${original}`;
+  const ofOriginal = original !== undefined && fs.existsSync(kept) ? attributesOf(kept) : undefined;
+  const { mode = PRIVATE_MODE, isWal = false } = attributes ?? ofOriginal ?? {};
+  return { mode: mode & (statOf(file)?.mode ?? mode), isWal };
 }
 
 /** @returns the new name */
@@ -109,8 +152,12 @@ function linkOrCopy(from: string, to: string): void {
   }
 }
 
-function textOf({ history, dataDir, original }: Guard): string {
-  const fields = Object.entries({ history, "data directory": dataDir, original })
+function textOf({ history, dataDir, original, attributes }: Guard): string {
+  const plain = attributes && {
+    permissions: attributes.mode.toString(8),
+    "journal mode": attributes.isWal ? "wal" : "delete",
+  };
+  const fields = Object.entries({ history, "data directory": dataDir, original, ...plain })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}: ${JSON.stringify(value)}\n`);
   const text = `${FIRST_LINE}
@@ -132,7 +179,9 @@ function parseGuard(text: string): Guard | undefined {
     return value && JSON.parse(value);
   };
   const [history, dataDir = "", original] = ["history", "data directory", "original"].map(field);
-  return { history, dataDir, original };
+  const mode = Number.parseInt(field("permissions") ?? "", 8);
+  const isWal = field("journal mode") === "wal";
+  return { history, dataDir, original, attributes: mode >= 0 ? { mode, isWal } : undefined };
 }
 
 function statOf(file: string): fs.Stats | undefined {

@@ -8,9 +8,11 @@ import {
   guardDeleted,
   guardIsForeign,
   guardReplaced,
+  noBackup,
   notAdopted,
   trialDiffers,
 } from "./defects.js";
+import { type FileAttributes, PRIVATE_MODE } from "./file-attributes.js";
 import {
   examinePath,
   type Guard,
@@ -30,6 +32,8 @@ export interface PathGuardDeps {
   readonly dataDir: string;
   /** The launcher leaves the application's file as it is. */
   readonly isTrial: boolean;
+  readonly isSupervised: boolean;
+  readonly hasBackup: boolean;
   readonly logger: Logger;
   level(): number;
   hasTables(): boolean;
@@ -39,6 +43,8 @@ export interface PathGuardDeps {
 export class PathGuard {
   /** The id of the database. */
   history: string | undefined;
+  /** Those of the adopted file, for a member that never had it. */
+  attributes: FileAttributes | undefined;
   readonly #deps: PathGuardDeps;
   /** The path has held a guard file since the node started. */
   #wasGuarded = false;
@@ -80,12 +86,14 @@ export class PathGuard {
   }
 
   problems(): readonly HealthProblem[] {
-    const { file } = this.#deps;
+    const { file, hasBackup, isTrial } = this.#deps;
+    const lacksBackup = this.#wasGuarded && !hasBackup && !isTrial;
     const unguarded = this.#failure && `${file} cannot become a guard file (${this.#failure})`;
     try {
       return [
         ...problemIf("sqlite_file_replaced", this.defectOf(examinePath(file))),
         ...problemIf("sqlite_file_unguarded", unguarded),
+        ...problemIf("backup_missing", lacksBackup && noBackup(file)),
       ];
     } catch (error) {
       return problemIf("sqlite_file_unguarded", `${file} cannot be read (${messageOf(error)})`);
@@ -99,7 +107,7 @@ export class PathGuard {
     if (this.defectOf(found) !== undefined) return;
     if (found.kind === "guard") this.#keep(found.guard);
     else if (!hasTables()) return;
-    else if (this.mayGuard) this.#place({});
+    else if (this.mayGuard) this.#place({ attributes: this.attributes });
     else createEmptyFile(file);
   }
 
@@ -120,16 +128,25 @@ export class PathGuard {
     else this.#attempt(() => this.#complete(guard));
   }
 
-  #place({ original: earlier }: Partial<Guard>): void {
-    const { file, dataDir, logger } = this.#deps;
+  #place({ original: earlier, attributes }: Partial<Guard>): void {
+    const { file, dataDir, isSupervised, hasBackup, logger } = this.#deps;
     this.#attempt(() => {
-      const guard = placeGuard(file, { history: this.history, dataDir, original: earlier });
+      const guard = placeGuard(file, {
+        history: this.history,
+        dataDir,
+        original: earlier,
+        attributes,
+      });
       this.#wasGuarded = true;
       this.#accepted = undefined;
       this.#complete(guard);
       const { original } = guard;
-      const kept = original === earlier ? "" : `, and the original is kept as ${original}`;
-      logger.log("info", "sqlite_file_guarded", `[sqlite] ${file} is now a guard file${kept}`);
+      const kept = original === earlier ? "" : `. The original is kept as ${original}`;
+      const advice = hasBackup ? "" : ". There is no backup: set NORNICDB_BACKUP_URL";
+      const text = `[sqlite] ${file} is now a guard file, so a copy of it saves no data${kept}${advice}`;
+      // The default logger prints only warnings. A restart with a backup needs no attention.
+      const isNotable = isSupervised && (original !== earlier || !hasBackup);
+      logger.log(isNotable ? "warn" : "info", "sqlite_file_guarded", text);
     });
   }
 
@@ -157,7 +174,7 @@ export class PathGuard {
 export function createEmptyFile(file: string): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, "", { flag: "wx" });
+    writeFileSync(file, "", { flag: "wx", mode: PRIVATE_MODE });
   } catch {
     // The file exists, or its directory is read-only. The node needs neither.
   }

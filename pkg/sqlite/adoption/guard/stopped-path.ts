@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "../../file/connection.js";
 import { readMetadata } from "../../file/metadata.js";
-import { identifySource } from "../../scan/copy-source.js";
+import { differsFromAdopted, identifySource } from "../../scan/copy-source.js";
 import { isAdoptable } from "../../writer/adopt.js";
 import { guardReplaced } from "./defects.js";
 import { examinePath } from "./guard-file.js";
@@ -18,7 +18,7 @@ export async function defectOfStopped(file: string, replica: string): Promise<st
     const { adopted } = readMetadata(connection);
     if (adopted === null && isAdoptable(connection)) return undefined;
     const identity = await identifySource(file, join(scratch, "copy")).catch(() => undefined);
-    const isCovered = identity && (identity.isEmpty || adopted?.startsWith(identity.checksum));
+    const isCovered = identity && !differsFromAdopted(identity, adopted);
     return isCovered ? undefined : guardReplaced(file);
   } finally {
     connection.close();

@@ -52,7 +52,8 @@ export function hostApplicationNode(
   settings: ApplicationSettings,
   options: HostOptions,
 ): Promise<HostedNode> {
-  const { config, definition, logger, warnings } = settings;
+  const { config, logger, warnings } = settings;
+  const definition = { ...settings.definition, isSupervised: options.isSupervised };
   const hosted = deferred<HostedNode>();
   const localAdmin = new LocalAdmin(logger);
   // The socket must be gone before the directory's lock is, or its removal could hit the next one.

@@ -16,6 +16,7 @@ import { SQLITE_KIND } from "../../kinds/sqlite.js";
 import type { LocalAdmin } from "../../local-admin.js";
 import { openNode, withReplica } from "../../open-node.js";
 import type { NodeArguments } from "../../settings/config-sources.js";
+import { ApplicationBackupCheck } from "./backup-check.js";
 import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
@@ -62,13 +63,24 @@ export async function openInThisThread(
     let openLocalSql: () => Promise<RequestListener>;
     const extendAdmin: ExtendAdmin = async (metrics) =>
       (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics, openLocalSql);
-    const all = { ...options, extendAdmin, kind: SQLITE_KIND, gatePort: machine.gatePort };
+    const backupCheck =
+      definition.isApplicationFile && config.backup.url !== null
+        ? new ApplicationBackupCheck(config, system, logger)
+        : undefined;
+    const all = {
+      ...options,
+      extendAdmin,
+      kind: SQLITE_KIND,
+      gatePort: machine.gatePort,
+      beforeLog: machine.format().isEmpty ? backupCheck?.beforeLog.bind(backupCheck) : undefined,
+    };
     return withReplica(system, config, machine, all, async ({ replicator }) => {
       const deps = {
         ...system,
         replicator,
         machine,
         definition,
+        backupCheck,
         logger,
         readLevel: config.cluster.readConsistency,
         hasLagLimit:

@@ -1,6 +1,6 @@
 /** Converts between a replica and a plain SQLite file, outside a running node. */
 
-import { chmodSync, chownSync, existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
   type DataDirectories,
@@ -8,18 +8,18 @@ import {
   sqliteFile,
   walDirectory,
 } from "../../../data-dir/layout.js";
+import { ReplicationError } from "../../../replication/errors.js";
 import type { Entry } from "../../../replication/ports/index.js";
 import { SkipList } from "../../../replication/skip/skip-list.js";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { nodeFileSystem } from "../../../runtime/node/file-system.js";
-import { syncDirectoryNow } from "../../../runtime/node/sync-path.js";
-import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
+import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.js";
+import { isMountPoint } from "../../../runtime/node/volume.js";
+import { setAccess } from "../../../sqlite/adoption/guard/file-attributes.js";
+import { examinePath, plainAttributes } from "../../../sqlite/adoption/guard/guard-file.js";
 import { invalid } from "../../../sqlite/errors.js";
-import { schemaObjects } from "../../../sqlite/file/catalog.js";
 import { withConnection } from "../../../sqlite/file/connection.js";
-import { dropInternalTables } from "../../../sqlite/file/metadata.js";
 import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.js";
-import { copySource } from "../../../sqlite/scan/copy-source.js";
 import { readLog } from "../../../wal/index.js";
 import { hasMembership } from "../../modes/mode-change.js";
 import { restoreSqliteFile } from "../../restore/sqlite-file.js";
@@ -80,6 +80,12 @@ export async function replaceGuard<T>(
   write: (target: string) => Promise<T>,
 ): Promise<T> {
   const file = canonicalPath(path);
+  if (isMountPoint(file)) {
+    const hint = "run nornicctl sqlite export FILE, and put that file in place of the mounted one";
+    throw new ReplicationError("INVALID", `nothing was changed, because ${file} is a mount point`, {
+      hint,
+    });
+  }
   const check = (): void => {
     const journal = ["-wal", "-journal"].map((suffix) => file + suffix).find(existsSync);
     const other = examinePath(file).kind === "file" ? file : journal;
@@ -91,28 +97,15 @@ export async function replaceGuard<T>(
   try {
     const result = await write(temporary);
     check();
+    const { mode, isWal } = plainAttributes(file);
+    if (isWal) withConnection(temporary, (connection) => connection.pragma("journal_mode = WAL"));
+    syncFileNow(temporary);
     // The application may run as another user than this command.
-    const guard = statSync(file, { throwIfNoEntry: false });
-    const { uid, gid } = guard ?? statSync(dirname(file));
-    if (guard !== undefined) chmodSync(temporary, guard.mode);
-    if (process.getuid?.() === 0) chownSync(temporary, uid, gid);
+    setAccess(temporary, mode, statSync(existsSync(file) ? file : dirname(file)));
     renameSync(temporary, file);
     syncDirectoryNow(dirname(file));
     return result;
   } finally {
     rmSync(temporary, { force: true });
   }
-}
-
-/**
- * Copies a file that is to be imported, and checks it as an adoption does.
- * @returns the number of its tables
- */
-export async function copyForImport(source: string, copy: string): Promise<number> {
-  if (statSync(source).size === 0) throw invalid(`${source} cannot be imported: it has 0 bytes`);
-  await copySource(source, copy, "imported");
-  return withConnection(copy, (connection) => {
-    dropInternalTables(connection);
-    return schemaObjects(connection).filter(({ type }) => type === "table").length;
-  });
 }
