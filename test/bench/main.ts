@@ -5,6 +5,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   replicator: () => import("./replicator.js"),
   ha: () => import("./ha.js"),
   failover: () => import("./failover.js"),
+  application: () => import("./application.js"),
   deployment: () => import("./deployment.js"),
   "ha-memory": () => import("./ha-memory.js"),
   regions: () => import("./regions.js"),

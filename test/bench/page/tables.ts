@@ -248,6 +248,30 @@ function failover(read: ReadSaved): string {
 /** The soak test saves no result. The page describes this run. */
 const LONGEST_SOAK_HOURS = 1;
 
+function application(read: ReadSaved): string {
+  const saved = read("application");
+  const seconds = (row: string, field: string): string =>
+    (saved.figure(row, field) / 1_000).toFixed(1);
+  const pauses = ["kill", "silent failure", "planned move"].map((event) => [
+    event,
+    seconds(event, "pauseMs"),
+    seconds(event, "longestMs"),
+    saved.figure(event, "failedRequests"),
+  ]);
+  const processes = [
+    ["the application on a plain file", "plain", "application"],
+    ["the application under `run`", "run", "application"],
+    ["`run` with its node, before the application starts", "run", "node"],
+  ].map(([title = "", row = "", part]) => [
+    title,
+    rounded(saved.figure(row, `${part}Ms`), 2),
+    Math.round(saved.figure(row, `${part}Mib`)),
+  ]);
+  return `${command(saved, "application")}${table(["event", "pause, s", "longest, s", "failed requests"], pauses)}
+
+${table(["process", "start, ms", "resident memory, MiB"], processes)}`;
+}
+
 /** Compares the design's targets for a pair with their results. */
 function targets(read: ReadSaved): string {
   const latency = read("ha-latency");
@@ -381,6 +405,7 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   transactions,
   reads,
   failover,
+  application,
   targets,
   cores: ownCores,
   recovery,
