@@ -1,7 +1,12 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from "commander";
 import { VERSION } from "../../pkg/base/version.js";
-import { ConfigError, renderConfig, renderProblems } from "../../pkg/config/index.js";
+import {
+  ConfigError,
+  MachineNotListedError,
+  renderConfig,
+  renderProblems,
+} from "../../pkg/config/index.js";
 import { withFilesChecked } from "../check-files.js";
 import { EXIT } from "../exit-codes.js";
 import { configFromCommand } from "./read-config.js";
@@ -60,7 +65,7 @@ try {
     process.exitCode = error.exitCode === 0 ? EXIT.ok : EXIT.usage;
   } else if (error instanceof ConfigError) {
     process.stderr.write(`${renderProblems(error.problems)}\n`);
-    process.exitCode = EXIT.configuration;
+    process.exitCode = error instanceof MachineNotListedError ? EXIT.failed : EXIT.configuration;
   } else {
     throw error;
   }

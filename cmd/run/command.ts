@@ -1,7 +1,7 @@
 /** `nornic-replication run`. It loads neither the graph, the launcher nor the simulator. */
 
 import { messageOf } from "../../pkg/base/message-of.js";
-import { ConfigError, renderProblems } from "../../pkg/config/index.js";
+import { ConfigError, MachineNotListedError, renderProblems } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
 import { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
@@ -32,6 +32,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     const { runMember } = await import("./run-member.js");
     return await runMember(options, settings);
   } catch (error) {
+    if (error instanceof MachineNotListedError)
+      return fail(EXIT.failed, renderProblems(error.problems));
     if (error instanceof ConfigError)
       return fail(EXIT.configuration, renderProblems(error.problems));
     if (!(error instanceof ReplicationError)) return fail(EXIT.failed, messageOf(error));

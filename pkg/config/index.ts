@@ -15,7 +15,13 @@ export type { Config, EndpointConfig } from "./config.js";
 export { type Environment, nodeVariables, readEnvironment } from "./environment.js";
 export { backupUrl } from "./kinds.js";
 export { type LoadedConfig, type LoadOptions, loadConfig } from "./load.js";
-export { ConfigError, type Problem, problemOf, renderProblems } from "./problem.js";
+export {
+  ConfigError,
+  MachineNotListedError,
+  type Problem,
+  problemOf,
+  renderProblems,
+} from "./problem.js";
 export { renderConfig } from "./render.js";
 export { SECRET_BYTES_MIN } from "./rules.js";
 export { Secret } from "./secret.js";

@@ -4,10 +4,10 @@ import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { whyNoEffect } from "./no-effect.js";
-import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts } from "./own-entry.js";
-import { ConfigError, type Problem, problemOf } from "./problem.js";
+import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.js";
+import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.js";
 import { readYaml } from "./read-yaml.js";
-import { advertisedAddress, checkRules, type Violation } from "./rules.js";
+import { advertisedAddress, checkRules } from "./rules.js";
 import {
   environmentName,
   SETTING_NAMES,
@@ -95,7 +95,7 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
   collectFlags(options, sources);
   collectOverrides(options, sources);
   resolveValueAliases(sources);
-  const { values, origins, invalid, violations } = withOwnEntry(parseAll(sources), locate);
+  const { values, origins, invalid, noEntry } = withOwnEntry(parseAll(sources), locate);
   const about = (setting: SettingName, sentence: string): Problem => {
     const raw = sources.given.get(setting);
     return problemOf(raw?.origin.detail ?? environmentName(setting), sentence, {
@@ -103,7 +103,8 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
       allowed: settingOf(setting).kind.allowed,
     });
   };
-  for (const violation of [...violations, ...checkRules(values)]) {
+  if (noEntry) sources.problems.push(about("cluster.node_from_peers", noEntry.sentence));
+  for (const violation of checkRules(values)) {
     if (invalid.has(violation.setting)) continue;
     const problem = about(violation.setting, violation.sentence);
     (violation.warning ? sources.warnings : sources.problems).push(problem);
@@ -114,13 +115,14 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
     sources.warnings.push(about(setting, sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
-  const isEntryUnknown = violations.length > 0;
-  if (!advertise && !isEntryUnknown && values["cluster.mode"] !== "standalone") {
+  if (!advertise && !noEntry && values["cluster.mode"] !== "standalone") {
     const sentence =
       "is a wildcard, which peers cannot connect to; set it to this node's host:port";
     const setting = environmentName("cluster.advertise_addr");
     sources.problems.push({ ...about("cluster.advertise_addr", sentence), setting });
   }
+  if (noEntry?.isUnlisted && sources.problems.length === 1)
+    throw new MachineNotListedError(sources.problems);
   if (sources.problems.length > 0) {
     const hints = setupHints(values["cluster.mode"], sources, options);
     const first = hints.map((hint) => about("cluster.mode", hint));
@@ -324,19 +326,19 @@ function parseAll({ given, problems }: Sources): Parsed {
 function withOwnEntry(
   parsed: Parsed,
   locate: LocateHosts,
-): Parsed & { readonly violations: readonly Violation[] } {
+): Parsed & { readonly noEntry?: NoEntry } {
   const isGiven = (name: SettingName) => parsed.origins.get(name)?.source !== "default";
   const entry = findOwnEntry(parsed.values, isGiven, locate);
-  if (entry === undefined) return { ...parsed, violations: [] };
+  if (entry === undefined) return parsed;
   if ("sentence" in entry) {
     const invalid = new Set([...parsed.invalid, ...DERIVED_SETTINGS]);
-    return { ...parsed, invalid, violations: [entry] };
+    return { ...parsed, invalid, noEntry: entry };
   }
   const derived = Object.entries(entry.values).filter(([name]) => !isGiven(name as SettingName));
   const origins = new Map(parsed.origins);
   for (const [name] of derived) origins.set(name as SettingName, origins.get(entry.list)!);
   const values = { ...parsed.values, ...Object.fromEntries(derived) };
-  return { ...parsed, values, origins, violations: [] };
+  return { ...parsed, values, origins };
 }
 
 function parseText(text: string, name: SettingName): unknown {

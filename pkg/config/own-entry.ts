@@ -1,7 +1,6 @@
 /** Finds a node's own entry in a peer list that all machines share (rule CF-31). */
 
 import { formatHostPort, isLoopback, type PeerAddress } from "./address.js";
-import type { Violation } from "./rules.js";
 import { environmentName as name, type SettingName, type Values } from "./settings.js";
 
 /** Where a host name or an IP address leads. */
@@ -22,9 +21,13 @@ export interface OwnEntry {
   readonly values: Partial<Values>;
 }
 
-type LocatedPeer = PeerAddress & HostLocation;
+export interface NoEntry {
+  readonly sentence: string;
+  /** No entry is this machine, which a late address or name server can cause. */
+  readonly isUnlisted?: true;
+}
 
-const SETTING = "cluster.node_from_peers";
+type LocatedPeer = PeerAddress & HostLocation;
 
 /** The settings that cannot be checked if the entry is unknown. */
 export const DERIVED_SETTINGS: readonly SettingName[] = [
@@ -42,21 +45,19 @@ export function findOwnEntry(
   v: Values,
   isGiven: (setting: SettingName) => boolean,
   locate: LocateHosts,
-): OwnEntry | Violation | undefined {
-  if (!v[SETTING] || v["cluster.mode"] === "standalone") return undefined;
+): OwnEntry | NoEntry | undefined {
+  if (!v["cluster.node_from_peers"] || v["cluster.mode"] === "standalone") return undefined;
   const isPair = v["cluster.mode"] === "ha_standby";
   const list = isPair ? "cluster.ha.peers" : "cluster.raft.peers";
   const peers = v[list];
-  if (peers.length === 0)
-    return { setting: SETTING, sentence: `needs ${name(list)}, with an entry for every node` };
+  if (peers.length === 0) return { sentence: `needs ${name(list)}, with an entry for every node` };
 
   const id = v["cluster.node_id"];
   const entry =
     id === null
       ? entryOfMachine(locatePeers(peers, locate), list, isGiven("cluster.bind_addr"))
-      : (peers.find((peer) => peer.id === id) ??
-        `finds no entry for ${id} in ${name(list)}; add one, or correct ${name("cluster.node_id")}`);
-  if (typeof entry === "string") return { setting: SETTING, sentence: entry };
+      : entryWithId(peers, list, id);
+  if ("sentence" in entry) return entry;
 
   const address = { host: entry.host, port: entry.port };
   return {
@@ -70,32 +71,43 @@ export function findOwnEntry(
   };
 }
 
+function entryWithId(
+  peers: readonly PeerAddress[],
+  list: SettingName,
+  id: string,
+): PeerAddress | NoEntry {
+  const remedy = `add one, or correct ${name("cluster.node_id")}`;
+  const sentence = `finds no entry for ${id} in ${name(list)}; ${remedy}`;
+  return peers.find((peer) => peer.id === id) ?? { sentence };
+}
+
 function locatePeers(peers: readonly PeerAddress[], locate: LocateHosts): LocatedPeer[] {
   const locations = locate(peers.map(({ host }) => host));
   return peers.map((peer, at) => ({ ...peer, ...(locations[at] as HostLocation) }));
 }
 
-/** @returns the entry, or the problem's sentence */
 function entryOfMachine(
   peers: readonly LocatedPeer[],
   list: SettingName,
   hasBindAddress: boolean,
-): PeerAddress | string {
+): PeerAddress | NoEntry {
   const [own, ...others] = peers.filter(({ isLocal }) => isLocal);
   const choose = `set ${name("cluster.node_id")} to choose an entry`;
   if (own === undefined) {
     const found = peers.map(describe).join(", ");
-    return `no entry of ${name(list)} is this machine: ${found}; add or correct its entry, or ${choose}`;
+    const sentence = `no entry of ${name(list)} is this machine: ${found}; add or correct its entry, or ${choose}`;
+    return { sentence, isUnlisted: true };
   }
   if (others.length > 0) {
     const found = [own, ...others].map(describe).join(", ");
-    return `several entries of ${name(list)} are this machine: ${found}; ${choose}`;
+    return { sentence: `several entries of ${name(list)} are this machine: ${found}; ${choose}` };
   }
   // Debian's installer maps a machine's own name to 127.0.1.1.
   if (peers.length > 1 && !hasBindAddress && isLoopback(own.addresses[0] ?? own.host)) {
     const wildcard = formatHostPort({ host: "0.0.0.0", port: own.port });
     const remedy = `correct the entry or /etc/hosts, or set ${name("cluster.bind_addr")}=${wildcard}`;
-    return `${describe(own)}, a loopback address, at which the other machines cannot connect; ${remedy}`;
+    const cause = `${describe(own)}, a loopback address, at which the other machines cannot connect`;
+    return { sentence: `${cause}; ${remedy}` };
   }
   return own;
 }

@@ -23,6 +23,12 @@ export class ConfigError extends Error {
   }
 }
 
+/**
+ * The settings may be right, but this machine's name or address is not available, as early in a
+ * boot. Unlike after another `ConfigError`, a service manager should start the program again.
+ */
+export class MachineNotListedError extends ConfigError {}
+
 /** Formats one line per problem, without secrets. */
 export function renderProblems(problems: readonly Problem[]): string {
   return problems.map((problem) => `${problem.setting}: ${problem.sentence}`).join("\n");

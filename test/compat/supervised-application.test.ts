@@ -72,7 +72,8 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   ...requires("history"),
   timeout: 240_000,
 }, async () => {
-  const released = path.join(await buildReleased(PREVIOUS_RELEASE), "../../testing/main.js");
+  const folder = PREVIOUS_RELEASE === "d287e9c5" ? "testing" : "nornic-replication";
+  const released = path.join(await buildReleased(PREVIOUS_RELEASE), `../../${folder}/main.js`);
   const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
   const start = (machine: Machine, program: string) =>
     machine.runs.push(machine.node([program, "run", "--", ...LEDGER]));

@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from "vitest";
 import { NetworkLab } from "../../chaos/support/network-lab.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
+import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
 
@@ -44,8 +44,10 @@ it("CF-31 three machines with one file form a cluster, and a fourth is refused",
   );
   for (const machine of machines) machine.run(LEDGER);
 
-  const stranger = machines.pop().current;
-  expect(await stranger.exited).toBe(78);
+  const fourth = machines.pop();
+  const stranger = fourth.current;
+  // The units are not restarted after 78, and a machine may boot before its name server.
+  expect([await stranger.exited, await fourth.node([NORNICD]).exited]).toEqual([1, 1]);
   expect(stranger.err).toContain(
     `no entry of NORNICDB_CLUSTER_RAFT_PEERS is this machine: n1 (n1.db.example) is ${lab.hosts[0].address}, n2`,
   );
