@@ -89,10 +89,10 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   const followers = machines.filter((machine) => machine !== leader);
   for (const machine of [...followers, leader]) await replace(machine, LAUNCHER);
 
-  // The leader is again last, so the application moves to a member on the other version.
+  // The followers are downgraded, so the application moves back to the release.
   const upgraded = await nextWriter(machines);
   for (const machine of machines) if (machine !== upgraded) await replace(machine, released);
-  await replace(upgraded, released);
+  await replace(upgraded, LAUNCHER);
   await nextWriter(machines);
   await checkLedger(machines, upgraded);
 });
