@@ -29,7 +29,7 @@ function folderRule([folder, row]) {
 }
 
 const sharedWithConsole = [
-  "^pkg/base/redact-passwords\\.ts$",
+  "^pkg/base/(caption|redact-passwords)\\.ts$",
   "^pkg/database/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
 ];
 

@@ -31,7 +31,7 @@ function useView(views: readonly View[], fallback: View): View {
     addEventListener("hashchange", update);
     return () => removeEventListener("hashchange", update);
   }, []);
-  return views.find((view) => hash === `#${view}`) ?? fallback;
+  return views.find((view) => hash.split("?")[0] === `#${view}`) ?? fallback;
 }
 
 export function Shell({ onSignOut }: { onSignOut(): void }) {

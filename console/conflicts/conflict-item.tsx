@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import type { EdgeSummary, NodeSummary } from "../../pkg/base/caption.js";
 import { ApiError } from "../api/client.js";
 import type { Json } from "../api/types.js";
 import { Badge } from "../ui/card.js";
@@ -6,6 +7,7 @@ import { time } from "../ui/format.js";
 import { isMap } from "../values/entities.js";
 import { parseExactJson } from "../values/exact-json.js";
 import { literal } from "../values/literal.js";
+import { EntityLink } from "./entity-link.js";
 import { fieldsOf, type Version, Versions } from "./versions.js";
 
 interface Write {
@@ -20,6 +22,7 @@ interface Write {
 export interface Conflict {
   readonly id: string;
   readonly key: string;
+  readonly entity?: NodeSummary | EdgeSummary;
   readonly field: string;
   readonly kind: string;
   readonly winner: Write;
@@ -134,6 +137,7 @@ export function ConflictItem({
         <h3>
           {entity ?? "Schema"} <code>{key.slice(2)}</code>
         </h3>
+        {conflict.entity && <EntityLink entity={conflict.entity} />}
         <span class="muted grow">
           {field.includes(":") && `${field.replace(":", " ")} · `}
           {KINDS[kind] ?? kind.replaceAll("_", " ")}

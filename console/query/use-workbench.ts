@@ -1,4 +1,4 @@
-import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { JsonMap } from "../api/types.js";
 import { useResource } from "../api/use-resource.js";
 import { useSession } from "../app/session.js";
@@ -8,6 +8,7 @@ import { isMap, plainKey } from "../values/entities.js";
 import { exactJsonText, parseExactJson } from "../values/exact-json.js";
 import { changesOf } from "./changes.js";
 import { Editor, type EditorHost } from "./editor.js";
+import { statementOfHash } from "./entity-hash.js";
 import { useHistory } from "./history.js";
 import { OVERVIEW, SAMPLE_GRAPH } from "./sample-graph.js";
 import { useSavedQueries } from "./saved-queries.js";
@@ -55,6 +56,23 @@ function useEditor(host: EditorHost) {
   return { element, editor: () => editor.current! };
 }
 
+/** Shows the entity that the URL names, once. */
+function useEntityLinks(browse: (statement: string) => void): void {
+  const latest = useRef(browse);
+  latest.current = browse;
+  useEffect(() => {
+    const follow = () => {
+      const statement = statementOfHash(location.hash);
+      if (statement === undefined) return;
+      history.replaceState(null, "", "#query");
+      latest.current(statement);
+    };
+    follow();
+    addEventListener("hashchange", follow);
+    return () => removeEventListener("hashchange", follow);
+  }, []);
+}
+
 export type Workbench = ReturnType<typeof useWorkbench>;
 
 /** The state and commands of the Query view. */
@@ -100,6 +118,7 @@ export function useWorkbench() {
     recall(statement);
     void execution.execute({ inputs: inputsOf(statement), parameters: {}, mode: "read" });
   };
+  useEntityLinks(browse);
   const loadSample = async () => {
     if ((await runScript(SAMPLE_GRAPH, "write", {}))?.result.summary) browse(OVERVIEW);
   };

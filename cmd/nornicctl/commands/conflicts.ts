@@ -1,7 +1,9 @@
+import { type NodeSummary, summaryText } from "../../../pkg/base/caption.js";
 import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
 import type { Client, Json } from "../client.js";
 import { type Failure, usageError } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
+import { printable } from "../printable.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 
 const HEAD = ["id", "entity", "field", "kind", "winner", "losers"];
@@ -26,16 +28,23 @@ export async function conflictList(client: Client, options: ListOptions): Promis
 }
 
 function row(conflict: Json): readonly string[] {
-  const { id, key, field, kind, winner, losers } = conflict;
+  const { id, field, kind, winner, losers } = conflict;
   const others = list(losers).map((loser) => versionSummary(loser));
   return [
     show(id),
-    show(key),
+    entityText(conflict),
     show(field),
     show(kind),
     versionSummary(object(winner)),
     others.join(", "),
   ];
+}
+
+/** Releases up to 0.8.0 send only the key, and a schema object has nothing else. */
+function entityText({ key, entity }: Json): string {
+  return entity === undefined
+    ? show(key)
+    : printable(`${show(key)} ${summaryText(entity as NodeSummary)}`);
 }
 
 /**
@@ -50,10 +59,11 @@ function versionSummary({ origin, value }: Json): string {
 
 export async function conflictShow(client: Client, id: string): Promise<CommandResult> {
   const body = await client.admin("show conflict", { id });
+  if (typeof body.id !== "string") throw unexpected(client, "/admin/conflicts");
   const { how, endedBy } = body;
   const fields = [
     ["id", show(body.id)],
-    ["entity", show(body.key)],
+    ["entity", entityText(body)],
     ["field", show(body.field)],
     ["kind", show(body.kind)],
     ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],

@@ -7,7 +7,8 @@ import {
 import type { Replicator } from "../../replication/index.js";
 import { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
 import { invalid } from "../../storage/graph/validate.js";
-import type { Choice, ConflictReads } from "../../storage/index.js";
+import type { Choice, ConflictReads, GraphReader } from "../../storage/index.js";
+import { withEntities } from "./conflict-entities.js";
 import { toRequestId } from "./request-id.js";
 import type { AdminActions } from "./service.js";
 
@@ -21,7 +22,10 @@ const PAGE_MAX = 1_000;
  * Admin commands for conflicts between regions. Listing reads local state; resolving is a
  * replicated write.
  */
-export function conflictActions(storage: ConflictReads, replicator: Replicator): AdminActions {
+export function conflictActions(
+  storage: ConflictReads & GraphReader,
+  replicator: Replicator,
+): AdminActions {
   return {
     "list conflicts": async (args) => {
       const [state, after, limit] = pageOf(args);
@@ -29,9 +33,12 @@ export function conflictActions(storage: ConflictReads, replicator: Replicator):
         state === "open"
           ? await storage.conflicts(after, limit)
           : await storage.endedConflicts(after, limit);
-      return toJson({ conflicts: page.conflicts, after: page.next });
+      return toJson({ conflicts: await withEntities(storage, page.conflicts), after: page.next });
     },
-    "show conflict": async ({ id }) => toJson(await lookUpConflict(storage, toId(id))),
+    "show conflict": async ({ id }) => {
+      const [conflict] = await withEntities(storage, [await lookUpConflict(storage, toId(id))]);
+      return toJson(conflict);
+    },
     "resolve conflict": async (args) => {
       const id = toId(args.id);
       const requestId = toRequestId(args.requestId as string | undefined);

@@ -641,6 +641,45 @@ describe("the console in Chromium", requires("chromium"), () => {
     await sees(page.getByLabel("Region us"), "streaming");
   });
 
+  it("names the entity of each conflict, and links to it", async () => {
+    const cluster = await RegionsCluster.make(path.join(folder, "captions"), {
+      nodes: { eu: 1, us: 1 },
+    });
+    onTestFinished(() => cluster.close());
+    await cluster.startAll();
+    const query = async (id: string, statement: string) =>
+      expect((await cluster.request(id, "/query", "POST", { statement })).status).toBe(200);
+    await query(
+      "eu1",
+      `CREATE (:Person {token: "t", name: "Ada", nick: "Countess"})-[:KNOWS]->(:Person {name: "Bob"}),
+        (:City {title: "Turin"})`,
+    );
+    await cluster.put("eu1", "last");
+    await cluster.waitForProperties("us1", "last", {});
+    cluster.cut();
+    for (const id of ["eu1", "us1"])
+      await query(id, `MATCH (n {name: "Ada"})-[r]->() SET n.city = "${id}", r.since = "${id}"`);
+    await query("eu1", "MATCH (n:City) SET n.size = 1");
+    await query("us1", "MATCH (n:City) DELETE n");
+    cluster.heal();
+    await until("all are listed", async () => (await cluster.conflicts("eu1")).length === 3);
+    const knows = '(:Person "Ada")-[:KNOWS]->(:Person "Bob")';
+    const { out } = await cluster.ctl("eu1", "conflicts", "list");
+    expect(out.match(/(?<= [ne]:\S+ )\(.*?\)(?= {2})/g)?.sort()).toEqual([
+      '(:City "Turin")',
+      '(:Person "Ada")',
+      knows,
+    ]);
+
+    const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+    await show(page, '(:Person "Ada")');
+    await sees(region(page, "Result"), "Ada");
+    await page.evaluate(`localStorage.setItem("nornic.captions", '[["Person","property:nick"]]')`);
+    await show(page, "Conflicts");
+    await show(page, knows.replace("Ada", "Countess"));
+    await sees(region(page, "Result"), "KNOWS");
+  });
+
   it("compares a salvaged write with the current value, and replays it", async () => {
     const pair = await HaPair.make(path.join(folder, "pair"), {
       named: true,
