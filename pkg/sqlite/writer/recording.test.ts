@@ -104,6 +104,18 @@ it.each([12, 13])(
   },
 );
 
+it("gives a temporary view the changes() that a failed statement has left, on every replica", () => {
+  const { begin, commit, column } = pairAt(13);
+  begin(
+    "CREATE TEMP VIEW c AS SELECT changes()",
+    "UPDATE b SET y = y",
+    "UPDATE b SET y = json('{')",
+    "INSERT INTO o SELECT * FROM c",
+  );
+  commit();
+  expect(column("SELECT v FROM o")).toEqual([[0], [0]]);
+});
+
 it("warns once of a temporary object that its transaction has not dropped", () => {
   const { leader, begin, commit } = pairAt(12);
   const trigger = "CREATE TEMP TRIGGER audit AFTER INSERT ON t BEGIN SELECT 1; END";
