@@ -223,7 +223,7 @@ function check(seed: number): void {
 }
 
 it.each(partsOf(Number(process.env.SIM_SEED ?? 1), runsOf(400), 40))(
-  "a node that has run failed and rolled-back work equals a replay of its log, from seed $from",
+  "UW-1 a node that has run failed and rolled-back work equals a replay of its log, from seed $from",
   ({ seeds }) => {
     for (const seed of seeds) check(seed);
   },
