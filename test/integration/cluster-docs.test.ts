@@ -42,8 +42,13 @@ function shells(step: CodeBlock): readonly Shell[] {
 
 beforeAll(async () => {
   machines = await Machines.open(folder, IDS);
-  for (const id of IDS) configure(id, settings);
-  configure("n5", settings.replace("cluster_id: nornicdb", "cluster_id: copy"));
+  for (const id of IDS) machines.configure(id, settings);
+  machines.configure(
+    "n5",
+    settings
+      .replace("cluster_id: nornicdb", "cluster_id: copy")
+      .replace(/ peers: .*/, " peers: [n5:n5.db.example:7688]"),
+  );
   await Promise.all(FOUNDERS.map((id) => machines.start(id)));
   if ((await leader()) !== machines.node("n1")) await handOver();
 });
@@ -51,12 +56,6 @@ afterAll(async () => {
   await machines.close();
   rmSync(folder, { recursive: true });
 });
-
-/** Adapts the page's settings for n1 to the given node. */
-function configure(id: string, yaml: string): void {
-  const own = yaml.replace("node_id: n1", `node_id: ${id}`).replace("addr: n1.", `addr: ${id}.`);
-  machines.configure(id, own);
-}
 
 function leader(): Promise<Nornicd> {
   return until("a node leads", async () => {
@@ -183,7 +182,7 @@ section("raft.md", "Change the address of a node");
 section("raft.md", "Rename a node");
 
 section("backup-restore.md", "Rename a cluster", async (follow) => {
-  for (const id of ["n2", "n3"]) configure(id, settings);
+  for (const id of ["n2", "n3"]) machines.configure(id, settings);
   await follow();
   await holds(FOUNDERS, "saved");
 });
@@ -197,11 +196,11 @@ section("raft.md", "Change all addresses");
 section("raft.md", "Convert a single node", async (follow) => {
   for (const id of FOUNDERS) await machines.stop(id, "SIGKILL");
   for (const id of FOUNDERS) rmSync(machines.dataOf(id), { recursive: true });
-  configure("n1", "data_dir: /var/lib/nornic");
+  machines.configure("n1", "data_dir: /var/lib/nornic");
   await machines.start("n1");
   await write("alone");
   await machines.stop("n1");
-  for (const id of FOUNDERS) configure(id, settings);
+  for (const id of FOUNDERS) machines.configure(id, settings);
   await follow();
   for (const id of ["n2", "n3"]) await machines.start(id);
   await holds(FOUNDERS, "alone");

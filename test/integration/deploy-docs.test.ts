@@ -105,7 +105,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
 
   await follow("Configure the nodes");
   for (const id of IDS) {
-    machines.configure(id, page.of("yaml")[0].text.replace(/(?<=(addr|node_id): )n1/g, id));
+    machines.configure(id, page.of("yaml")[0].text);
     for (const name of ["secret", "tokens"])
       copyFileSync(path.join(cwd, name), path.join(machines.settingsOf(id), name));
   }

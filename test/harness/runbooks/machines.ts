@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
@@ -78,8 +78,24 @@ export class Machines {
    * Writes the runbook's YAML, with local paths and addresses, and a cluster secret to the machine.
    */
   configure(id: string, yaml: string): void {
-    writeFileSync(path.join(this.settingsOf(id), "nornicd.yaml"), this.localize(id, yaml));
+    const own = yaml.replace("{addr: 0.0.0.0:7474}", `{addr: ${id}.db.example:7474}`);
+    writeFileSync(path.join(this.settingsOf(id), "nornicd.yaml"), this.localize(id, own));
+    this.#chooseEntry(id);
     writeFileSync(path.join(this.settingsOf(id), "secret"), "the secret of all nodes");
+  }
+
+  /**
+   * All entries of `peers` are on this host, so `node_from_peers` needs the id of the entry that has
+   * the machine's address. shared-configuration.test.ts runs the file as printed.
+   */
+  #chooseEntry(id: string): void {
+    const file = path.join(this.settingsOf(id), "nornicd.yaml");
+    const yaml = existsSync(file) ? readFileSync(file, "utf8") : "";
+    const own = [id, `${id}-new`].map((host) => this.#addresses.get(`${host}.db.example:7688`));
+    const [, nodeId] = new RegExp(`(\\w+):(${own.join("|")})\\b`).exec(yaml) ?? [];
+    const setting = /^( {2}node_from_peers: true)(\n {2}node_id: .*)?/m;
+    if (nodeId !== undefined)
+      writeFileSync(file, yaml.replace(setting, `$1\n  node_id: ${nodeId}`));
   }
 
   /** Replaces the runbook's paths and addresses in a text by those of the machine. */
@@ -134,7 +150,9 @@ export class Machines {
   }
 
   async start(id: string): Promise<void> {
-    if (!this.#nodes.has(id)) this.#nodes.set(id, await this.#boot(id));
+    if (this.#nodes.has(id)) return;
+    this.#chooseEntry(id);
+    this.#nodes.set(id, await this.#boot(id));
   }
 
   async stop(id: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {

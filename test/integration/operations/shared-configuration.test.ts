@@ -4,19 +4,14 @@ import { expect, it, onTestFinished } from "vitest";
 import { NetworkLab } from "../../chaos/support/network-lab.js";
 import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
+import { Runbook } from "../../harness/runbooks/runbook.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
 
-const CONFIGURATION = `
-auth_tokens_file: ./tokens
-admin: {addr: 0.0.0.0:7474}
-cluster:
-  mode: raft
-  node_from_peers: true
-  secret_file: ./secret
-  raft:
-    bootstrap: once
-    peers: [n1:n1.db.example:7688, n2:n2.db.example:7688, n3:n3.db.example:7688]
-`;
+/** The file of the deployment page, with paths in the working directory and without the backup. */
+const CONFIGURATION = new Runbook("docs/operations/deploy.md", { cwd: "." })
+  .of("yaml")[0]
+  .text.replace(/^backup:.*\n/m, "")
+  .replace(/\/etc\/nornic|\/var\/lib(\/app)?/g, ".");
 const WITH_HOSTS = [
   "unshare",
   "--mount",
