@@ -53,6 +53,8 @@ export interface Metadata {
         readonly defect?: string;
       }
     | undefined;
+  /** From level 13: the last command that may have changed what an export holds. */
+  writeIndex?: number;
   /** The last import that was installed. */
   imported?: { readonly id: string; readonly index: number };
   /** The last executed command that a deferred foreign key failed at its commit. */

@@ -35,7 +35,7 @@ import { SQLITE_LIMITS } from "../limits.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
-import { IMPORT_LEVEL, isImportBody, mayInstall } from "./import.js";
+import { IMPORT_LEVEL, isImportBody, mayInstall, recordWrite } from "./import.js";
 import { isVacuum } from "./maintenance.js";
 import { type Outcome, Requests } from "./requests.js";
 import { hasAllParts } from "./transcript-parts.js";
@@ -339,9 +339,10 @@ export class Applier {
     return `[${commandChecksum(request.data)},${result}]`;
   }
 
-  #record({ entry, index, requestId, timestampMs }: Request, outcome: Outcome): void {
+  #record({ entry, command, index, requestId, timestampMs }: Request, outcome: Outcome): void {
     this.#requests.add(index, requestId, timestampMs, outcome);
     this.metadata.trace = crc32(outcome.code ?? outcome.text, this.metadata.trace);
+    recordWrite(this.metadata, command, { index, hasSucceeded: outcome.code === null });
     this.metadata.commandIndex = index;
     this.metadata.timestampMs = timestampMs;
     this.metadata.position = { index: entry.index, term: entry.term };

@@ -10,9 +10,11 @@ import { syncFileNow } from "../../runtime/node/sync-path.js";
 import { type Connection, withConnection } from "../file/connection.js";
 import { temporaryFile } from "../file/files.js";
 import type { Metadata } from "../file/metadata.js";
-import type { CommandBody } from "../format/command.js";
+import type { CommandBody, SqliteCommand } from "../format/command.js";
 
 export const IMPORT_LEVEL = 12;
+/** From this level, a command that has failed or changed nothing does not refuse an import. */
+const WRITE_INDEX_LEVEL = 13;
 const PARTS = ["-wal", ""];
 
 export type ImportBody = Extract<
@@ -111,9 +113,21 @@ function linkOrCopy(from: string, to: string): void {
   }
 }
 
-/** The last command that was not a step of an import. */
-function lastWriteIndex({ staging, commandIndex }: Metadata): number {
-  return staging?.index === commandIndex ? staging.writeIndex : commandIndex;
+/** IM-2: call for every command, before `commandIndex` moves to it. */
+export function recordWrite(
+  metadata: Metadata,
+  { body, execution }: SqliteCommand,
+  { index, hasSucceeded }: { readonly index: number; readonly hasSucceeded: boolean },
+): void {
+  if (metadata.level < WRITE_INDEX_LEVEL) return;
+  const installs = body[0] === "import" || body[0] === "adopt";
+  const mayChange = installs || !(isImportBody(body) || execution?.unchanged);
+  metadata.writeIndex = hasSucceeded && mayChange ? index : lastWriteIndex(metadata);
+}
+
+/** Until the first command of `WRITE_INDEX_LEVEL`, the last one that was not a step of an import. */
+function lastWriteIndex({ writeIndex, staging, commandIndex }: Metadata): number {
+  return writeIndex ?? (staging?.index === commandIndex ? staging.writeIndex : commandIndex);
 }
 
 function refusalOf(

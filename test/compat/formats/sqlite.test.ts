@@ -86,6 +86,29 @@ it("pins the entries of an import", () => {
   expectFixture("sqlite-import", cases);
 });
 
+it.each([12, 13])("IM-2 pins which commands refuse an import at level %i", (level) => {
+  const { leader, follower, execute, log } = executingPair(level);
+  const apply = (entries) => [leader, follower].map((one) => one.apply(entries)[0]);
+  apply(execute([sqlCommand("CREATE TABLE t (v NOT NULL)")]));
+  const refusing = [
+    "CREATE TABLE IF NOT EXISTS t (v)",
+    "DELETE FROM t WHERE 0",
+    "INSERT INTO t VALUES (NULL)",
+    "INSERT INTO t VALUES (1)",
+    "CREATE INDEX i ON t (v)",
+    "PRAGMA user_version = 3",
+  ].filter((sql, at) => {
+    const since = leader.writer.status().position.index;
+    apply(execute([sqlCommand(sql)]));
+    apply([log.plain(command(["stage", `i${at}`, 0], Buffer.from("SQLite")))]);
+    const [own, other] = apply([log.plain(command(["import", `i${at}`, 1, since]))]);
+    expect(other).toEqual(own);
+    return own.message.includes("was written at");
+  });
+  expect(refusing).toHaveLength(level === 12 ? 6 : 3);
+  expect(refusing.slice(-3).join()).toMatch(/VALUES \(1\).*INDEX.*user_version/);
+});
+
 it("pins the commands that the leader executes first", async () => {
   const { leader, follower, execute } = executingPair();
   const cases: Cases = {};

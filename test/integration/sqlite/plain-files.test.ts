@@ -105,3 +105,22 @@ it("import explains a file that is no complete database, and lists the one that 
   expect(await ctl("set-aside", "discard", name)).toMatchObject({ exit: 0 });
   expect(fs.existsSync(previous)).toBe(false);
 });
+
+it("IM-2 a restart of the application refuses no import, but its transaction does", async () => {
+  const app = project({ "shell.cjs": SHELL }, "old");
+  const first = await shellOf(app);
+  const exported = await app.run({}, [NORNICCTL, "--json", "sqlite", "export", "copy.db"]);
+  await first.stop();
+  const shell = await shellOf(app);
+  const load = async (since: number) => {
+    const args = ["sqlite", "import", app.at("copy.db"), "--yes", "--if-unchanged-since"];
+    return run(["--json", ...args, `${since}`], { NORNICDB_SQLITE_FILE: app.at("app.db") });
+  };
+  const { position } = JSON.parse(exported.out);
+  const imported = await load(position);
+  expect(imported).toMatchObject({ exit: 0 });
+  expect(await load(position)).toMatchObject({ exit: 1 });
+  await shell.exec("BEGIN; INSERT INTO t VALUES ('new'); DELETE FROM t WHERE 0; COMMIT");
+  expect(await load(JSON.parse(imported.out).position)).toMatchObject({ exit: 1 });
+  expect(await shell.evaluate("rows()")).toBe("old,new");
+});
