@@ -14,8 +14,6 @@ import { OutputMemory } from "./output-memory.js";
 const COPIES = 11;
 /** Many small values are processed one after the other, so fewer of their copies coexist. */
 const COPIES_OF_SMALL_VALUES = 6;
-/** Those that are made after it has been encoded as a command. */
-const COMMIT_COPIES = 7;
 const CONTAINER_BYTES = 200;
 const ITEM_BYTES = 24;
 
@@ -43,6 +41,13 @@ export function isLargeRequest(content: Buffer, sizeOf: (content: Buffer) => Req
   const { smallBytes, smallContainers } = MEMORY_LIMITS;
   if (content.length <= smallContainers) return false;
   return content.length > smallBytes || (sizeOf(content).containers ?? 0) > smallContainers;
+}
+
+/** The estimated memory of a write. */
+export interface CommitMemory {
+  readonly totalBytes: number;
+  /** The part that logging and applying its command will add. */
+  readonly growthBytes: number;
 }
 
 export interface RequestMemoryDeps {
@@ -114,16 +119,15 @@ export class RequestMemory {
    * Commits a large command if the measured memory leaves room for logging and applying it.
    * @throws ReplicationError `OVERLOADED`
    */
-  async commit<T>(bytes: number, apply: () => Promise<T>): Promise<T> {
-    const growth = COMMIT_COPIES * bytes;
-    this.#commits?.reserve(growth);
+  async commit<T>({ totalBytes, growthBytes }: CommitMemory, apply: () => Promise<T>): Promise<T> {
+    this.#commits?.reserve(growthBytes);
     try {
       // The copies from which the command was built are garbage by now.
-      const freeBytes = await this.makeRoom(executionBytes({ bytes }));
-      if (freeBytes < growth) throw this.exhausted("the write was not applied");
+      const freeBytes = await this.makeRoom(totalBytes);
+      if (freeBytes < growthBytes) throw this.exhausted("the write was not applied");
       return await apply();
     } finally {
-      this.#commits?.release(growth);
+      this.#commits?.release(growthBytes);
     }
   }
 

@@ -1,4 +1,3 @@
-import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
 import type { RequestMemory } from "../../admin/memory/request-memory.js";
 import { NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/index.js";
@@ -49,8 +48,7 @@ export async function checkChangeSize(
 }
 
 /**
- * Refuses a command whose stored entities the writer could not hold within the memory budget. The
- * writer applies one command at a time, so nothing is reserved.
+ * Refuses a command whose stored entities the writer could not hold within the memory budget.
  * @returns the memory of those entities
  * @throws ReplicationError `TOO_LARGE`
  */
@@ -72,7 +70,6 @@ export async function checkChangeMemory(
       memory.checkFits(needed);
     }
   }
-  if (needed > MEMORY_LIMITS.mediumBytes) await memory.makeRoom(needed);
   return needed;
 }
 

@@ -3,7 +3,6 @@ import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-servi
 import type { Principal } from "../../admin/auth/principal.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
-import { executionBytes, type RequestMemory } from "../../admin/memory/request-memory.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
 import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
@@ -37,7 +36,6 @@ import type {
   OperationResult,
   RowCommand,
 } from "../../storage/index.js";
-import { STORAGE_LIMITS } from "../../storage/limits.js";
 import { encodeRows } from "../../storage/tables/row-command.js";
 import type { TransactionManager } from "../txn/index.js";
 import { auditSignals } from "./audit-signals.js";
@@ -47,7 +45,6 @@ import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
 import { FormatLevels } from "./format-levels.js";
 import { normalizeOperations } from "./normalize-operations.js";
-import { checkRegionMemory, countChanges, detaches } from "./region-memory.js";
 import { toRequestId } from "./request-id.js";
 import type {
   AdminActions,
@@ -68,6 +65,14 @@ import type {
   UserTransactionDeps,
   UserTransactionOptions,
 } from "./users/user-transaction.js";
+import {
+  changesMuch,
+  countChanges,
+  detaches,
+  listBytesOf,
+  planWrite,
+  type SizedCommand,
+} from "./write-memory.js";
 
 export interface ServiceDeps extends AdminServiceDeps {
   readonly storage: ServiceStorage;
@@ -78,9 +83,7 @@ export interface ServiceDeps extends AdminServiceDeps {
   readonly readLevel?: ReadLevel | undefined;
 }
 
-type GraphCommand = Command & Partial<Pick<CreationBatch, "listBytes">>;
-
-const listBytesOf = ({ listBytes, data }: GraphCommand): number => listBytes ?? data.byteLength;
+type GraphCommand = Command & SizedCommand;
 
 /** Creates the service of one node. It does not take ownership of its dependencies. */
 export function createService(deps: ServiceDeps): Service & Pick<NodeAdminService, "observeWrite"> {
@@ -97,8 +100,8 @@ class NodeService extends NodeAdminService implements Service {
   readonly #adminActions: AdminActions;
   readonly #levels: FormatLevels;
   readonly #readLevel: ReadLevel;
-  /** Undefined unless this is an active-active region with a memory budget. */
-  readonly #regionMemory: RequestMemory | undefined;
+  /** True in an active-active region with a memory budget. */
+  readonly #budgetsHistory: boolean;
 
   constructor(deps: ServiceDeps) {
     const { storage, replicator, timers, metrics } = deps;
@@ -112,7 +115,7 @@ class NodeService extends NodeAdminService implements Service {
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
     this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
-    this.#regionMemory = hasConflicts(storage) ? this.memory : undefined;
+    this.#budgetsHistory = hasConflicts(storage) && this.memory !== undefined;
     this.#levels = new FormatLevels(deps);
     deps.transactions?.registry.onSignal(auditSignals(this.audit));
   }
@@ -131,13 +134,9 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt> {
-    return this.#measureWrite(async () => {
-      const { length: entities, fields, listBytes } = batch;
-      const memory = this.#regionMemory;
-      if (memory !== undefined)
-        await checkRegionMemory({ entities, storedEntities: 0, fields }, listBytes, 0, memory);
-      return this.#replicate(batch, options, options.claim);
-    });
+    const changes = { entities: batch.length, storedEntities: 0, fields: batch.fields };
+    const command = this.#budgetsHistory ? { ...batch, changes } : batch;
+    return this.#measureWrite(() => this.#replicate(command, options, options.claim));
   }
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
@@ -293,7 +292,7 @@ class NodeService extends NodeAdminService implements Service {
     const { operations: valid, level } = inspectOperations(plain);
     const requestId = toRequestId(options.requestId);
     // Fast path: one operation that every format level supports needs no asynchronous check.
-    const isSingle = valid.length === 1 && !(this.#regionMemory && valid.some(detaches));
+    const isSingle = valid.length === 1 && !(this.#budgetsHistory && valid.some(detaches));
     const isSimple =
       level <= LEVEL_FIRST && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
@@ -323,11 +322,11 @@ class NodeService extends NodeAdminService implements Service {
     const storedBytes =
       this.memory && isSeveral ? await checkChangeMemory(valid, storage, timers, this.memory) : 0;
     const command = await this.#encode(valid, requestId, options);
-    if (this.#regionMemory && (isSeveral || valid.some(detaches))) {
-      const counts = await countChanges(valid, storage, timers);
-      await checkRegionMemory(counts, listBytesOf(command), storedBytes, this.#regionMemory);
-    }
-    return command;
+    const changes =
+      this.#budgetsHistory && (isSeveral || valid.some(detaches))
+        ? await countChanges(valid, storage, timers)
+        : undefined;
+    return storedBytes > 0 || changes ? { ...command, storedBytes, changes } : command;
   }
 
   async #encode(
@@ -383,8 +382,12 @@ class NodeService extends NodeAdminService implements Service {
     let { timeoutMs } = options;
     this.#checkTimeout(timeoutMs);
     const bytes = listBytesOf(command);
-    // Waiting or retrying would not make room for such a creation batch.
-    if (bytes > STORAGE_LIMITS.commandBytesMax) this.memory?.checkFits(executionBytes({ bytes }));
+    const { memory } = this;
+    const isLarge = bytes >= this.limits.largeCommandBytes;
+    const needed =
+      memory && (isLarge || changesMuch(command))
+        ? planWrite(command, this.#budgetsHistory, memory.plan)
+        : undefined;
     this.admission.enter(bytes);
     let release = () => {};
     let passTurn: (() => void) | undefined;
@@ -395,12 +398,12 @@ class NodeService extends NodeAdminService implements Service {
       return this.#deps.replicator.apply(command, write);
     };
     try {
-      if (bytes < this.limits.largeCommandBytes) return await apply();
+      if (!isLarge && needed === undefined) return await apply();
       passTurn = hold?.();
       const left = startCountdown(options, this.#deps.clock);
-      release = await this.#admitLarge(bytes, options);
+      if (isLarge) release = await this.#admitLarge(bytes, options);
       timeoutMs = left?.().timeoutMs;
-      return await (this.memory?.commit(bytes, apply) ?? apply());
+      return await (needed && memory ? memory.commit(needed, apply) : apply());
     } finally {
       passTurn?.();
       release();

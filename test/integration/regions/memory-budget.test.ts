@@ -68,6 +68,19 @@ it("a region refuses a write whose history exceeds its budget, and accepts it in
   expect(await run(COUNTS)).toEqual([[1, 550]]);
 });
 
+const PROPERTIES = Array.from({ length: 10 }, (_, at) => `p${at}: toString(i) + $text`).join();
+/** A write of 1,000 times the size of `$text`. */
+const WIDE = `UNWIND range(1, 100) AS i CREATE (:W {${PROPERTIES}})`;
+const textOf = (chars: number, last = "x") => ({ text: `${"x".repeat(chars - 1)}${last}` });
+
+it("a write of large values that an idle region cannot hold is too large, not an overload", async () => {
+  const { run } = await startRegion(256);
+  for (const parameters of [textOf(4_000, "’"), textOf(16_000)])
+    await expect(run(WIDE, parameters)).rejects.toThrow(REFUSAL);
+  await run(WIDE, textOf(2_000, "’"));
+  expect(await run(COUNTS)).toEqual([[101, 0]]);
+});
+
 it("a region stays within 512 MiB at its largest writes", repetition(), async () => {
   const { node, run } = await startRegion(512);
   const proc = `/proc/${node.process.pid}`;
