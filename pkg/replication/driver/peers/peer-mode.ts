@@ -196,15 +196,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       taskOf: (command) => this.taskOf(command),
       submit: (command, settle) => this.#submit(command, settle),
     });
-    this.#leaderCommands = new LeaderCommands({
-      clock,
-      self: deps.own.id,
-      leaderWaitMs: timing.leaderWaitMs,
-      leader: () => this.leader(),
-      nameOf: (id) => this.nameOf(id),
-      probe: (node) => this.admin.probe(node),
-      attempt: (command, settle) => this.#attempt(command, settle),
-    });
+    this.#leaderCommands = this.#openLeaderCommands();
     this.#slowLeader = new SlowLeader({
       clock,
       logger: deps.logger,
@@ -240,6 +232,19 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       others: (command) => this.admin.atOthers(command),
       neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
       append: (write) => this.append([write]),
+    });
+  }
+
+  #openLeaderCommands(): LeaderCommands {
+    const { clock, own, timing } = this.#deps;
+    return new LeaderCommands({
+      clock,
+      self: own.id,
+      leaderWaitMs: timing.leaderWaitMs,
+      leader: () => this.leader(),
+      nameOf: (id) => this.nameOf(id),
+      probe: (node) => this.admin.probe(node),
+      attempt: (command, settle) => this.#attempt(command, settle),
     });
   }
 
