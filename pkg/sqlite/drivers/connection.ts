@@ -4,6 +4,7 @@ import { SqliteError } from "../errors.js";
 import { type ColumnDefinition, type Statement, withWritableSchema } from "../file/connection.js";
 import { ownTimeZone } from "../file/time-zone.js";
 import { unwrap } from "../remote/protocol.js";
+import { NO_RESULT } from "../session/results.js";
 import { bindValues } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { hasWritingCall } from "../sql/writing-call.js";
@@ -14,7 +15,7 @@ import { LocalReader } from "./local-reader.js";
 import type { DriverNode, NodeOf } from "./node.js";
 import { OwnFunctions, onlyInLocalReads } from "./own-functions.js";
 import { DirectStatements } from "./pipe/direct-statements.js";
-import { isConditional, type Plan } from "./plan.js";
+import type { Plan } from "./plan.js";
 import {
   call,
   type HandleOptions,
@@ -22,6 +23,7 @@ import {
   type SessionState,
   type Steps,
 } from "./protocol.js";
+import { mayCommit, routeOf } from "./route.js";
 import { compileWithoutSchema } from "./scratch.js";
 import { nativeArguments } from "./values.js";
 
@@ -41,7 +43,6 @@ export interface Execution<T> {
 }
 
 const WRITE: Compiled = { reader: false, readonly: false, columns: () => [] };
-const NO_RESULT: ConnectionResult = { changes: 0, lastInsertRowid: 0n, columns: [], rows: [] };
 
 /** Closes the connections of handles that the application has dropped, as the real drivers do. */
 const dropped = new FinalizationRegistry<readonly [DriverNode, LocalReader, number]>(
@@ -59,8 +60,8 @@ export class DriverConnection {
   readonly functions = new OwnFunctions();
   /** SQLite's defensive mode, in which `PRAGMA writable_schema` has no effect. */
   isDefensive = false;
+  readonly isReadOnly: boolean;
   readonly #handle: number;
-  readonly #isReadOnly: boolean;
   readonly #direct: DirectStatements;
   /** Writes, and statements that the leader has compiled, until this handle may change the schema. */
   readonly #compiled = new StatementCache<Compiled>();
@@ -68,12 +69,12 @@ export class DriverConnection {
   #changed: "nothing" | "rows" | "schema" = "nothing";
   /** The schema was read under the write lock, so that no other connection can change it. */
   #hasLockedSchema = false;
-  #confirmedUntilMs = 0;
-  /** `DriverNode.activity` at the last response. While it is unchanged, `state` is still true. */
-  #activity = Number.NaN;
+  #markedUntilMs = 0;
+  /** `ReplicaFile.writes` at the response to BEGIN, if that has passed the barrier of the first read. */
+  #writesAtBarrier: number | undefined;
 
   private constructor(node: DriverNode, nodeOf: NodeOf, handle: number, isReadOnly: boolean) {
-    this.#isReadOnly = isReadOnly;
+    this.isReadOnly = isReadOnly;
     this.nodeOf = nodeOf;
     this.node = node;
     this.reader = new LocalReader(node.file);
@@ -92,6 +93,10 @@ export class DriverConnection {
 
   get isInTransaction(): boolean {
     return this.reader.state.transaction !== "none";
+  }
+
+  get isPinned(): boolean {
+    return this.reader.isPinned;
   }
 
   get hasUncommittedWrites(): boolean {
@@ -124,48 +129,33 @@ export class DriverConnection {
     } catch (error) {
       if (isRepeated) throw error;
       // Another node may have changed the schema. A write must not fail because this one lags.
-      const isCurrent = plan.kind !== "read" || this.state.transaction === "locked";
+      const isCurrent =
+        plan.kind !== "read" || !["none", "reading"].includes(this.state.transaction);
       yield* isCurrent ? this.node.file.enterAfterBarrier("LEADER") : this.node.file.enter();
       return this.thenLeave(prepare);
     }
   }
 
   *execute<T>({ plan, values, ticket, rowsMax, local, convert }: Execution<T>): Steps<T> {
-    if (plan.destination !== undefined) {
-      yield* vacuumInto(this, plan.destination, nativeArguments(plan.parameters, values));
-      return convert(NO_RESULT);
-    }
-    if (this.isDefensive && plan.schemaAccess === "write")
-      throw new SqliteError("SQLITE_ERROR", "table sqlite_master may not be modified");
-    if (this.isDefensive && plan.schemaAccess === "enable") return convert(NO_RESULT);
-    // SQLite accepts this on a read-only connection if the object exists.
-    if (this.#isReadOnly && plan.kind === "ddl" && isConditional(plan)) {
-      yield* this.node.file.enter(ticket);
-      this.thenLeave(() => this.reader.prepare(plan.sql).run());
-      return convert(NO_RESULT);
-    }
-    if (plan.endsTransaction && this.reader.isPinned && this.state.isYieldable) {
-      this.#endRead();
-      return convert(NO_RESULT);
-    }
     const read = plan.localSql === undefined ? undefined : local;
-    if (read !== undefined && !this.isInTransaction) {
-      yield* this.node.file.enter(ticket);
-      return this.thenLeave(read);
+    const route = routeOf(plan, read !== undefined, this);
+    if (route === "file" || route === "check") yield* this.node.file.enter(ticket);
+    if (route === "file" || (route === "snapshot" && (yield* this.#enterSnapshot())))
+      return this.thenLeave(read as () => T);
+    if (route === "node" || route === "snapshot") {
+      const result = yield* this.#runOnNode(plan, values, rowsMax);
+      if (typeof result !== "string") return convert(result);
+      const mayRead = read && this.state.transaction === "locked" && !hasWritingCall(plan.sql);
+      if (mayRead && (yield* this.#enterSnapshot())) return this.thenLeave(read);
+      throw onlyInLocalReads(result);
     }
-    // BEGIN IMMEDIATE reads on the writer, where a long query does not count as idle time.
-    const mayReadLocally = read !== undefined && !hasWritingCall(plan.sql);
-    const prefersLocal = mayReadLocally && (this.state.isYieldable || this.reader.isPinned);
-    if (prefersLocal && (yield* this.#enterUnderLock())) return this.thenLeave(read);
-    let own = yield* this.#redefinedIn(plan);
-    try {
-      if (own === undefined) return convert(yield* this.#send(plan, values, rowsMax));
-    } catch (error) {
-      own = this.functions.missingIn(error);
-      if (own === undefined) throw error;
-    }
-    if (mayReadLocally && (yield* this.#enterUnderLock())) return this.thenLeave(read);
-    throw onlyInLocalReads(own);
+    if (route === "refuse")
+      throw new SqliteError("SQLITE_ERROR", "table sqlite_master may not be modified");
+    if (route === "check") this.thenLeave(() => this.reader.prepare(plan.sql).run());
+    else if (route === "end") this.#endRead();
+    else if (route === "copy")
+      yield* vacuumInto(this, plan.destination as string, nativeArguments(plan.parameters, values));
+    return convert(NO_RESULT);
   }
 
   /** Runs `use`, and releases the file that the caller holds. */
@@ -184,6 +174,22 @@ export class DriverConnection {
     yield* call("close", this.#handle);
   }
 
+  /** @returns the name of a function of the application, if the statement needs one */
+  *#runOnNode(
+    plan: Plan,
+    values: readonly SqlParam[],
+    rowsMax?: number,
+  ): Steps<ConnectionResult | string> {
+    const redefined = yield* this.#redefinedIn(plan);
+    try {
+      return redefined ?? (yield* this.#send(plan, values, rowsMax));
+    } catch (error) {
+      const missing = this.functions.missingIn(error);
+      if (missing === undefined) throw error;
+      return missing;
+    }
+  }
+
   *#send(plan: Plan, values: readonly SqlParam[], rowsMax?: number): Steps<ConnectionResult> {
     const [sql, params] = bindValues(plan.sql, plan.parameters, values);
     const text = sql === plan.sql ? this.#direct.textOf(plan) : undefined;
@@ -193,10 +199,14 @@ export class DriverConnection {
     const original = sql === plan.sql ? undefined : yield* this.compile(plan);
     const names = original?.reader ? original.columns() : undefined;
     if (plan.kind === "ddl" || plan.kind === "control") this.#compiled.clear();
-    this.reader.unpin();
     const progress = this.#direct.takeProgress();
-    const zone = ownTimeZone();
-    const response = yield* call("execute", this.#handle, sql, params, zone, rowsMax, progress);
+    const options = {
+      zone: ownTimeZone(),
+      rowsMax,
+      progress,
+      mayCommit: mayCommit(plan, this.state),
+    };
+    const response = yield* call("execute", this.#handle, sql, params, options);
     if (plan.kind === "ddl" && response.failure === undefined) this.#changed = "schema";
     else if (plan.kind === "dml" && this.#changed === "nothing") this.#changed = "rows";
     const result = this.#accept(response);
@@ -205,76 +215,57 @@ export class DriverConnection {
   }
 
   #accept(response: SessionResponse): ConnectionResult {
+    const { file } = this.node;
     const { counters } = this.#direct;
-    this.#activity = this.node.activity;
+    const { transaction, hasBarrier } = response.state;
     this.reader.state = counters ? { ...response.state, ...counters } : response.state;
-    if (response.state.transaction === "failed") this.reader.unpin();
-    if (response.state.transaction !== "locked") {
+    this.#writesAtBarrier = hasBarrier ? file.writes : undefined;
+    if (transaction === "none" || transaction === "written" || transaction === "lost")
+      this.reader.unpin();
+    if (transaction === "none" || transaction === "reading" || transaction === "lost") {
       // Even a failed write, or a read on the leader, may have seen data that this node lacks.
-      this.node.file.onWrite(this.#changed === "schema");
+      file.onWrite(this.#changed === "schema");
       if (this.#changed === "schema") this.#compiled.clear();
-      if (response.state.transaction !== "failed") this.#changed = "nothing";
+      if (transaction !== "lost") this.#changed = "nothing";
       this.#hasLockedSchema = false;
     }
     return response.value ?? unwrap(response);
   }
 
   /**
-   * While a transaction holds the lock and has not written, it sees this node's file as of the grant.
-   * The local reader keeps that snapshot, even if the lock is yielded or lost.
+   * The local reader keeps one snapshot until the transaction writes, also if it loses the lock.
    * @returns true if the file is held, and the reader has that snapshot
    */
-  *#enterUnderLock(): Steps<boolean> {
+  *#enterSnapshot(): Steps<boolean> {
     const { reader, node } = this;
-    if (!reader.isPinned && this.state.lockIndex === undefined) return false;
-    const nowMs = systemClock.monotonicMs();
-    const isDue = !reader.isPinned || nowMs >= this.#confirmedUntilMs;
-    if (isDue) this.#confirmedUntilMs = nowMs + DRIVER_LIMITS.activityMs;
-    if (!reader.isPinned && node.file.isBlocking && this.#activity === node.activity) {
-      if (!this.#pinAfterEarlyBarrier()) yield* node.file.enterAtLeader();
-      node.markRead(this.#handle);
-    } else {
-      if (isDue) this.#accept(yield* call("confirm", this.#handle));
-      if (!node.file.hold()) yield* node.file.enterAfterBarrier();
-    }
-    const { lockIndex } = this.state;
+    const needsBarrier = !reader.isPinned && this.#writesAtBarrier !== node.file.writes;
+    if (needsBarrier || !node.file.hold()) yield* node.file.enterAtLeader();
     try {
-      if (!reader.isPinned && lockIndex !== undefined) reader.pin(lockIndex);
-      return reader.isPinned;
+      const nowMs = systemClock.monotonicMs();
+      if (reader.isPinned && nowMs < this.#markedUntilMs) return true;
+      const index = reader.pin();
+      if (index !== undefined) node.markRead(this.#handle, index);
+      this.#markedUntilMs = nowMs + DRIVER_LIMITS.activityMs;
+      return index !== undefined;
     } finally {
       if (!reader.isPinned) node.file.leave();
     }
   }
 
-  /** @returns true with the file held; false also if a write has come between that barrier and the grant */
-  #pinAfterEarlyBarrier(): boolean {
-    const { reader, node } = this;
-    const { hasBarrier, lockIndex } = this.state;
-    if (!hasBarrier || lockIndex === undefined || !node.file.hold()) return false;
-    try {
-      reader.pin(lockIndex);
-      return reader.isPinned;
-    } finally {
-      if (!reader.isPinned) node.file.leave();
-    }
-  }
-
-  /** WG-11: the snapshot was the latest state at a barrier, so its commit needs no response. */
   #endRead(): void {
     const { changes, lastInsertRowid } = this.state;
     this.reader.unpin();
     this.reader.state = { transaction: "none", changes, lastInsertRowid };
-    this.#hasLockedSchema = false;
     this.node.endRead(this.#handle);
   }
 
   *#redefinedIn(plan: Plan): Steps<string | undefined> {
     const { functions, state } = this;
-    if (!functions.redefinesBuiltIn || plan.kind === "control" || state.transaction === "failed")
+    if (!functions.redefinesBuiltIn || plan.kind === "control" || state.transaction === "lost")
       return undefined;
     if (!this.#hasLockedSchema || !this.node.file.hold()) yield* this.node.file.enter();
     this.thenLeave(() => functions.readSchema(this.reader.connection));
-    this.#hasLockedSchema = state.transaction === "locked";
+    this.#hasLockedSchema = state.transaction === "locked" || state.transaction === "written";
     return functions.redefinedIn(plan);
   }
 

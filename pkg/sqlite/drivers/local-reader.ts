@@ -2,16 +2,17 @@ import { notReplicable } from "../errors.js";
 import { type Connection, connect, type Statement } from "../file/connection.js";
 import { readMetadata } from "../file/metadata.js";
 import { LOCAL_RULES } from "../format/local-rules.js";
-import type { SessionState } from "./protocol.js";
+import { NEW_STATE } from "./protocol.js";
 import { fileReplaced, type ReplicaFile } from "./replica-file.js";
 
 /** A handle's read-only connection in the application's thread. Use it while the file is held. */
 export class LocalReader {
-  state: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
+  state = NEW_STATE;
   /** Each ends an iterator or a backup, before the connection closes. */
   readonly dependents = new Set<() => void>();
   readonly #file: ReplicaFile;
   readonly #definitions = new Map<string, (connection: Connection) => void>();
+  #pinnedIndex: number | undefined;
   #open: { readonly connection: Connection; readonly probe: Statement } | undefined;
 
   constructor(file: ReplicaFile) {
@@ -42,13 +43,19 @@ export class LocalReader {
     return this.#open?.connection.inTransaction === true;
   }
 
-  /** Begins a read transaction, and keeps it if the file is as it was when the lock was granted. */
-  pin(lockIndex: number): void {
-    let isWanted = false;
+  /** @returns the last command of the snapshot; undefined if the file has changed since `readIndex` */
+  pin(): number | undefined {
+    if (this.isPinned) return this.#pinnedIndex;
+    this.#pinnedIndex = undefined;
     try {
-      isWanted = LOCAL_RULES.isAtLock(readMetadata(this.connection.exec("BEGIN")), lockIndex);
+      const file = readMetadata(this.connection.exec("BEGIN"));
+      const { readIndex = file.commandIndex } = this.state;
+      if (!LOCAL_RULES.isAtLock(file, readIndex)) return undefined;
+      this.state = { ...this.state, readIndex };
+      this.#pinnedIndex = file.commandIndex;
+      return file.commandIndex;
     } finally {
-      if (!isWanted) this.unpin();
+      if (this.#pinnedIndex === undefined) this.unpin();
     }
   }
 

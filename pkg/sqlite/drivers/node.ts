@@ -21,10 +21,8 @@ export class DriverNode {
   readonly file: ReplicaFile;
   readonly channel: NodeChannel;
   readonly #deps: DriverNodeDeps;
-  #statements = 0;
-  #awaited = 0;
-  /** The handle for which `markRead` has not been sent. */
-  #unmarked: number | undefined;
+  /** The arguments of a `markRead` that has not been sent. */
+  #unmarked: readonly [handle: number, index: number] | undefined;
 
   constructor(deps: DriverNodeDeps) {
     this.#deps = deps;
@@ -52,34 +50,30 @@ export class DriverNode {
 
   async run<T>(steps: Steps<T>): Promise<T> {
     let step = steps.next();
-    while (!step.done) {
-      this.#awaited += 1;
-      const response = this.channel.send(...this.#next(step.value));
-      step = resume(steps, step.value, await response.finally(() => (this.#awaited -= 1)));
-    }
+    while (!step.done)
+      step = resume(steps, step.value, await this.channel.send(...this.#next(step.value)));
     return step.value;
   }
 
-  /** Changes whenever a handle of this thread may make another one yield its lock. NaN during a call. */
-  get activity(): number {
-    return this.#awaited > 0 ? Number.NaN : this.#statements;
-  }
-
   /** The node needs this only if the transaction does not end with `endRead` before the next call. */
-  markRead(handle: number): void {
-    this.#unmarked = handle;
+  markRead(handle: number, index: number): void {
+    this.#sendMark();
+    this.#unmarked = [handle, index];
   }
 
   endRead(handle: number): void {
-    if (this.#unmarked === handle) this.#unmarked = undefined;
+    if (this.#unmarked?.[0] === handle) this.#unmarked = undefined;
     this.channel.tell("endRead", [handle]);
   }
 
   #next(next: DriverCall): DriverCall {
-    if (this.#unmarked !== undefined) this.channel.tell("markRead", [this.#unmarked]);
-    this.#unmarked = undefined;
-    if (next[0] === "execute") this.#statements += 1;
+    this.#sendMark();
     return next;
+  }
+
+  #sendMark(): void {
+    if (this.#unmarked !== undefined) this.channel.tell("markRead", this.#unmarked);
+    this.#unmarked = undefined;
   }
 
   /** @returns the id of the new handle */

@@ -11,6 +11,7 @@ import type {
 import type { TimeZone } from "../format/time-zone.js";
 import type { ReadPass } from "../node/reader-permit.js";
 import type { Response } from "../remote/protocol.js";
+import type { PhaseName } from "../session/connection.js";
 import type { SqlParams } from "../values.js";
 
 export interface HandleOptions {
@@ -23,23 +24,35 @@ export interface HandleOptions {
 }
 
 export interface SessionState {
-  readonly transaction: "none" | "deferred" | "locked" | "failed";
-  /** Set while the transaction holds the lock and has not written: it sees the file as of this index. */
-  readonly lockIndex?: number | undefined;
-  /** A plain BEGIN has taken the lock, which SQLite would not have. */
-  readonly isYieldable?: boolean;
-  /** The node has passed a `LEADER` barrier since that BEGIN began. */
+  readonly transaction: PhaseName;
+  /** See `ReplicatedConnection.readIndex`. */
+  readonly readIndex?: number | undefined;
+  /** In the response to BEGIN: the node has passed a barrier, and has applied the log up to the lock. */
   readonly hasBarrier?: boolean;
+  /** The savepoints, if the first of them has begun the transaction. */
+  readonly savepoints?: readonly string[] | undefined;
   readonly direct?: DirectAccess | undefined;
   readonly changes: number;
   readonly lastInsertRowid: bigint;
+}
+
+export const NEW_STATE: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
+
+export interface StatementOptions {
+  readonly zone?: TimeZone;
+  readonly rowsMax?: number | undefined;
+  readonly progress?: DirectProgress | undefined;
+  /** See `mayCommit`. Without a response, the outcome of such a statement is unknown. */
+  readonly mayCommit?: boolean;
+  /** Given by a client that can outlive the node. */
+  readonly request?: StatementRequest;
 }
 
 /** A statement can change the state even if it fails. */
 export interface SessionResponse extends Response {
   readonly value?: ConnectionResult;
   readonly state: SessionState;
-  /** Only in the response to `executeAs`. */
+  /** Only in the response to a statement with a `request`. */
   readonly saved?: SavedSession;
 }
 
@@ -51,9 +64,9 @@ export interface SavedSession {
 }
 
 /** Identifies the write or the commit that a statement may be. */
-export interface StatementRequest {
+interface StatementRequest {
   readonly id: string;
-  /** It was sent to a node that has gone without a response. */
+  /** It may have committed on a node that has gone without a response. */
   readonly isRepeated: boolean;
 }
 
@@ -79,19 +92,10 @@ export interface DriverCalls {
     handle: number,
     sql: string,
     params: SqlParams,
-    zone?: TimeZone,
-    rowsMax?: number,
-    progress?: DirectProgress,
+    options?: StatementOptions,
   ): Promise<SessionResponse>;
-  /** `execute` for a client that can outlive the node. */
-  executeAs(
-    request: StatementRequest,
-    ...args: Parameters<DriverCalls["execute"]>
-  ): Promise<SessionResponse>;
-  /** Precedes the handle's own reads at `lockIndex`; see `ReplicatedConnection.confirmLock`. */
-  confirm(handle: number): Promise<SessionResponse>;
-  /** In place of the first `confirm`, if the client has passed the barrier itself. */
-  markRead(handle: number): void;
+  /** See `ReplicatedConnection.markRead`. It is repeated while the handle reads. */
+  markRead(handle: number, index: number): void;
   /** Ends a transaction that has only read its client's snapshot, which cannot fail. */
   endRead(handle: number): void;
   describe(handle: number, sql: string): Promise<SessionResponse>;

@@ -20,6 +20,8 @@ export class ReplicaFile extends LocalReads {
   readonly path: string;
   /** Set while the thread waits for its calls, so that a barrier lies within one synchronous run. */
   isBlocking = false;
+  /** Counts the statements of this thread that may have written. */
+  writes = 0;
   readonly #deps: ReplicaFileDeps;
   /** The node's settings, which come with each barrier. */
   #rule: ReadRule | undefined;
@@ -44,6 +46,7 @@ export class ReplicaFile extends LocalReads {
   }
 
   onWrite(changesSchema: boolean): void {
+    this.writes += 1;
     this.#beforeWrite = this.#requested;
     if (changesSchema) this.#beforeSchemaChange = this.#requested;
   }

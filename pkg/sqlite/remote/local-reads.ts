@@ -1,3 +1,4 @@
+import { invariant } from "../../base/index.js";
 import { type LentGrant, ReadLease } from "../../replication/driver/read-lease.js";
 import type { ReadLevel } from "../../replication/replicator.js";
 import { ReaderPermit, type ReadPass } from "../node/reader-permit.js";
@@ -96,6 +97,7 @@ export class LocalReads {
   }
 
   leave(): void {
+    invariant(this.#depth > 0, "only a held file is left");
     this.#depth -= 1;
     if (this.#depth > 0) return;
     this.#isReading[0] = 0;

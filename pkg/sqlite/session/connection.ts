@@ -1,4 +1,4 @@
-import { type Awaitable, isPromiseLike, NO_POSITION } from "../../base/index.js";
+import { type Awaitable, invariant, isPromiseLike, NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
@@ -46,29 +46,45 @@ import { ReadSnapshot } from "./read-snapshot.js";
 import type { BorrowedReader, Readers } from "./readers.js";
 import { columnsOf, toResult } from "./results.js";
 
+/**
+ * | phase     | lock     | reads run on | next phases                                 |
+ * |-----------|----------|--------------|---------------------------------------------|
+ * | reading   | none     | a snapshot   | waiting, at its first write                 |
+ * | waiting   | awaited  |              | yieldable, locked; reading if it is refused |
+ * | yieldable | held     | a snapshot   | waiting, at its first write; reading        |
+ * | locked    | held     | the writer   | written                                     |
+ * | written   | held     | the writer   |                                             |
+ *
+ * Each can become `lost`. Statements then fail until the transaction is ended, so that none commits
+ * by itself. Savepoints still work, so that each level of a nested transaction can unwind.
+ */
+type Phase =
+  | { readonly name: "reading" }
+  | { readonly name: "waiting" | "written"; readonly leader: LeaderTransaction }
+  /** A plain BEGIN has taken the lock, which SQLite would not have. No writer has seen `pragmas`. */
+  | { readonly name: "yieldable"; readonly leader: LeaderTransaction; readonly pragmas: string[] }
+  | { readonly name: "locked"; readonly leader: LeaderTransaction; readonly lockIndex: number }
+  | { readonly name: "lost"; readonly failure: unknown };
+
+export type PhaseName = Phase["name"] | "none";
+
 interface OpenTransaction {
   readonly mode: SavedTransaction["mode"];
   readonly savepoints: string[];
+  phase: Phase;
   snapshot?: ReadSnapshot | undefined;
-  leader?: LeaderTransaction | undefined;
-  /** The index at which the lock was granted. Undefined once the transaction may have written. */
-  lockIndex?: number | undefined;
-  /** It has passed a barrier under the lock, and has not read on the leader since. */
-  isConfirmed?: boolean;
-  /**
-   * Why it was lost. Until it is ended, statements fail, so that none commits by itself. Savepoints
-   * still work, so that each level of a nested transaction can unwind.
-   */
-  failure?: unknown;
+  /** The last command in the snapshot that the caller reads itself. */
+  readIndex?: number;
 }
 
 interface BeginOptions {
   readonly mayBeDuplicate?: boolean;
   readonly requestId?: string | undefined;
-  readonly isLazy?: boolean;
+  readonly isYieldable?: boolean;
 }
 
 const NO_RESULT: PackedResult = [0, 0];
+const READING: Phase = { name: "reading" };
 
 /** Reads run on this node's file. From its first write on, a transaction has the leader's lock. */
 export class ReplicatedConnection implements ListenerConnection {
@@ -100,33 +116,39 @@ export class ReplicatedConnection implements ListenerConnection {
     return this.#open === undefined;
   }
 
-  get holdsLock(): boolean {
-    return this.#open?.leader !== undefined && !this.hasFailed;
+  get phase(): PhaseName {
+    return this.#open?.phase.name ?? "none";
   }
 
-  /** Defined while it holds the lock and has not written: it sees the file as of this index. */
-  get lockIndex(): number | undefined {
-    return this.holdsLock ? this.#open?.lockIndex : undefined;
+  /** Defined if the transaction has not written, and must see the file as of this index. */
+  get readIndex(): number | undefined {
+    const { phase, readIndex, snapshot } = this.#open ?? {};
+    return phase?.name === "locked" ? phase.lockIndex : (readIndex ?? snapshot?.commandIndex);
+  }
+
+  /** Undefined unless the transaction holds or awaits the lock. */
+  get leader(): LeaderTransaction | undefined {
+    const phase = this.#open?.phase;
+    return phase !== undefined && "leader" in phase ? phase.leader : undefined;
   }
 
   /** Defined while the caller may send statements to the local writer itself. */
   get direct(): DirectAccess | undefined {
-    const open = this.#open;
-    const id = this.hasFailed ? undefined : open?.leader?.localId;
-    // The first write, and the first read after `confirmLock`, decide whether the commit is logged.
-    if (id === undefined || (open?.isConfirmed && open.lockIndex !== undefined)) return undefined;
-    return { id, mayWrite: open?.lockIndex === undefined && !this.#pragmas.isQueryOnly };
+    const id = this.#writer?.localId;
+    // The first write decides that the commit is logged.
+    const mayWrite = this.phase === "written" && !this.#pragmas.isQueryOnly;
+    return id === undefined ? undefined : { id, mayWrite };
   }
 
-  /** Call before each statement of such a caller. */
+  /** Defined while the statements run on a writer. */
+  get #writer(): LeaderTransaction | undefined {
+    return this.phase === "locked" || this.phase === "written" ? this.leader : undefined;
+  }
+
+  /** Call before each statement of a caller that uses `direct`. */
   continueAfter(progress: DirectProgress | undefined): void {
     if (progress !== undefined) this.#session = progress.counters;
-    if (this.#open?.leader !== undefined) this.#open.leader.directResponse = progress?.response;
-  }
-
-  /** True in a transaction that was lost. */
-  get hasFailed(): boolean {
-    return this.#open?.failure !== undefined;
+    if (this.#writer !== undefined) this.#writer.directResponse = progress?.response;
   }
 
   /** @param rowsMax - a read may stop after this many rows */
@@ -149,7 +171,7 @@ export class ReplicatedConnection implements ListenerConnection {
       this.#checkWritable();
       const outcome = executeBatch(this.#batchDeps(requestId), statements);
       const [, { changes, lastInsertRowid }, packed, failure] = await outcome.finally(() =>
-        this.#end(),
+        this.end(),
       );
       const error = failure && fromRejection(failure);
       this.#session = { changes, lastInsertRowid: BigInt(lastInsertRowid) };
@@ -172,7 +194,7 @@ export class ReplicatedConnection implements ListenerConnection {
         return { columns: columnsOf(packed), isReadOnly: true };
       }
       const info = classify(sql);
-      const packed = await (this.#open?.leader?.execute("describe", sql) ??
+      const packed = await (this.#writer?.execute("describe", sql) ??
         this.#withReader((reader) => reader.describe(info)));
       return { columns: columnsOf(packed), isReadOnly: info.isReadOnly };
     });
@@ -181,59 +203,37 @@ export class ReplicatedConnection implements ListenerConnection {
   /** Compiles a statement in the transaction that holds the lock; see `describeOrigins`. */
   describeOnLeader(sql: string): Promise<ConnectionResult> {
     return this.#inOrder(async () => {
-      if (this.#open?.leader === undefined) throw lostTransaction();
-      return toResult(await this.#open.leader.execute("describe", sql));
+      if (this.#writer === undefined) throw lostTransaction();
+      return toResult(await this.#writer.execute("describe", sql));
     });
   }
 
-  /**
-   * For a caller that reads this node's file at `lockIndex` itself. The first call passes a barrier.
-   * Later ones tell the leader that the transaction is not idle.
-   */
-  confirmLock(): Promise<void> {
-    return this.#inOrder(async () => {
-      const open = this.#open;
-      if (open?.leader === undefined || this.hasFailed) return;
-      if (open.isConfirmed) await open.leader.execute("statement", "SELECT 1");
-      else await this.#withReaders(async () => {}, "LEADER");
-      open.isConfirmed = true;
-    });
+  /** The caller has passed a barrier, and reads a snapshot of its own whose last command is `index`. */
+  markRead(index: number): void {
+    if (this.#open !== undefined) this.#open.readIndex = index;
+    this.leader?.markActive();
   }
 
-  /** The caller has itself passed the barrier of `confirmLock`. */
-  markConfirmed(): void {
-    if (this.#open?.leader !== undefined) this.#open.isConfirmed = true;
-  }
-
-  /** Call only while no other call runs. */
-  rollBackNow(): void {
-    this.#end();
-  }
-
-  /** Releases the lock of a transaction that has not written, which continues as a deferred one. */
-  yieldLock(hasRead: boolean): Promise<void> {
-    return this.#inOrder(async () => {
-      const open = this.#open;
-      if (open?.leader === undefined) return;
-      if (hasRead) {
-        open.snapshot ??= await this.#deps.withReaders({ level: "LEADER" }, (readers) =>
-          ReadSnapshot.open(readers, false, () => this.#isClosed),
-        );
-        // The snapshot matches the earlier reads only if the lock is still held.
-        await open.leader.execute("statement", "SELECT 1");
-      }
-      open.leader.end();
-      open.leader = undefined;
-    });
+  /** Releases the lock of a `yieldable` transaction. It may overlap with a call. */
+  async yieldLock(): Promise<void> {
+    const open = this.#open;
+    const phase = open?.phase;
+    if (open === undefined || phase?.name !== "yieldable") return;
+    // The file can change once the lock is free.
+    const needsSnapshot = open.readIndex !== undefined && open.snapshot === undefined;
+    const snapshot = needsSnapshot ? await this.#pin(false).catch(() => undefined) : undefined;
+    if (open.phase !== phase) return snapshot?.release();
+    open.snapshot ??= snapshot;
+    this.#enter(open, READING);
   }
 
   begin(mode: TransactionMode): Promise<boolean> {
     return this.#inOrder(() => this.#begin(mode, { mayBeDuplicate: true }));
   }
 
-  /** Like `BEGIN IMMEDIATE`, for a caller that reads the file itself until it writes. */
-  beginLazily(): Promise<boolean> {
-    return this.#inOrder(() => this.#begin("immediate", { isLazy: true }));
+  /** A deferred transaction that takes the lock at once, so that its first write finds no conflict. */
+  beginYieldable(): Promise<boolean> {
+    return this.#inOrder(() => this.#begin("immediate", { isYieldable: true }));
   }
 
   commit(result?: unknown): Promise<Committed> {
@@ -263,14 +263,15 @@ export class ReplicatedConnection implements ListenerConnection {
   reopen(failure: Error, lost?: SavedTransaction): void {
     const failed = this.#failedSavepoint === undefined ? [] : [this.#failedSavepoint];
     const mode = lost?.mode ?? (failed.length > 0 ? "savepoint" : "deferred");
-    this.#open = { mode, savepoints: [...(lost?.savepoints ?? failed)], failure };
+    const savepoints = [...(lost?.savepoints ?? failed)];
+    this.#open = { mode, savepoints, phase: { name: "lost", failure } };
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#open?.leader?.end();
+    this.leader?.end();
     await this.#lastCall;
-    this.#end();
+    this.end();
   }
 
   #inOrder<T>(call: () => Promise<T>): Promise<T> {
@@ -281,7 +282,7 @@ export class ReplicatedConnection implements ListenerConnection {
       } catch (thrown) {
         if (thrown instanceof FailedStatement) this.#session = thrown.session;
         const error = toSqliteError(thrown);
-        if (this.#open?.leader?.hasEnded) this.#end();
+        if (this.leader?.hasEnded) this.end();
         this.#recordLoss(error);
         throw error;
       }
@@ -295,9 +296,15 @@ export class ReplicatedConnection implements ListenerConnection {
   /** @returns whether the error says that the open transaction was lost */
   #recordLoss(error: unknown): boolean {
     if (this.#open === undefined || sqliteCodeOf(error) !== "SQLITE_ABORT_ROLLBACK") return false;
-    this.#open.failure = error;
-    this.#open.leader?.end();
+    this.#enter(this.#open, { name: "lost", failure: error });
     return true;
+  }
+
+  /** Releases the lock unless the next phase keeps it. */
+  #enter(open: OpenTransaction, next: Phase): void {
+    const { phase } = open;
+    if ("leader" in phase && !("leader" in next)) phase.leader.end();
+    open.phase = next;
   }
 
   async #execute(
@@ -309,7 +316,7 @@ export class ReplicatedConnection implements ListenerConnection {
     const control = parseControl(sql);
     const mayUnwind =
       control !== undefined && control.kind !== "begin" && control.kind !== "pragma";
-    if (this.#open?.failure !== undefined && !mayUnwind) throw this.#open.failure;
+    if (this.#open?.phase.name === "lost" && !mayUnwind) throw this.#open.phase.failure;
     const [changes, , names = [], rows = [], types = []] = await (control
       ? this.#control(control, requestId)
       : this.#run(classify(sql), params, requestId, rowsMax));
@@ -320,10 +327,10 @@ export class ReplicatedConnection implements ListenerConnection {
   #restartIfLost(name: string): void {
     const open = this.#open;
     const isOutermost = open?.mode === "savepoint" && open.savepoints.lastIndexOf(name) === 0;
-    if (open === undefined ? this.#failedSavepoint !== name : !this.hasFailed || !isOutermost)
+    if (open === undefined ? this.#failedSavepoint !== name : this.phase !== "lost" || !isOutermost)
       return;
-    this.#end();
-    this.#open = { mode: "savepoint", savepoints: [name] };
+    this.end();
+    this.#open = { mode: "savepoint", savepoints: [name], phase: READING };
   }
 
   async #run(
@@ -340,10 +347,9 @@ export class ReplicatedConnection implements ListenerConnection {
     const { sql } = classifyWrite(info.sql);
     const open = this.#open;
     this.#checkWritable();
-    if (open !== undefined && open.leader === undefined) await this.#lock(open);
-    if (open !== undefined) open.lockIndex = undefined;
-    const packed = await (open?.leader?.execute("statement", sql, params) ??
-      this.#autocommit(info, params, requestId));
+    const packed = await (open === undefined
+      ? this.#autocommit(info, params, requestId)
+      : this.#write(open, sql, params));
     const changes = countsChanges(info) ? packed[0] : this.#session.changes;
     this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
     if (packed[5] !== undefined) throw fromRejection(packed[5]);
@@ -353,25 +359,38 @@ export class ReplicatedConnection implements ListenerConnection {
   async #read(info: StatementInfo, params: SqlParams): Promise<PackedResult> {
     const open = this.#open;
     if (open === undefined) return this.#withReader((one) => one.read(info, params, this.#session));
-    if (open.leader === undefined)
-      return (await this.#snapshotOf(open)).read(info, params, this.#session);
-    open.isConfirmed = false;
-    if (hasWritingCall(info.sql)) open.lockIndex = undefined;
-    return open.leader.execute("statement", info.sql, params, info.rowsMax);
+    if (this.leader !== undefined && hasWritingCall(info.sql))
+      return this.#write(open, info.sql, params, info.rowsMax);
+    if (this.#writer !== undefined)
+      return this.#writer.execute("statement", info.sql, params, info.rowsMax);
+    return (await this.#snapshotOf(open)).read(info, params, this.#session);
+  }
+
+  async #write(open: OpenTransaction, sql: string, params: SqlParams, rowsMax?: number) {
+    if (this.#writer === undefined) await this.#lock(open);
+    const leader = this.#writer;
+    invariant(leader !== undefined, "a write needs the lock");
+    open.phase = { name: "written", leader };
+    return leader.execute("statement", sql, params, rowsMax);
   }
 
   async #snapshotOf(open: OpenTransaction): Promise<ReadSnapshot> {
-    open.snapshot ??= await this.#withReaders((readers) =>
-      ReadSnapshot.open(readers, open.mode !== "read", () => this.#isClosed),
-    );
-    return open.snapshot;
+    open.snapshot ??= await this.#pin(open.mode !== "read");
+    if ((open.readIndex ?? open.snapshot.commandIndex) === open.snapshot.commandIndex)
+      return open.snapshot;
+    throw lostTransaction("this node no longer has the data that it has read");
+  }
+
+  #pin(mayWrite: boolean, level?: "LEADER"): Promise<ReadSnapshot> {
+    const pin = (readers: Readers) => ReadSnapshot.open(readers, mayWrite, () => this.#isClosed);
+    return this.#withReaders(pin, level);
   }
 
   async #readDataVersion(): Promise<number> {
     const open = this.#open;
     const { feed } = this.#deps;
     const { index } =
-      open === undefined || open.leader !== undefined
+      open === undefined || this.#writer !== undefined
         ? await this.#withReaders(async () => feed.position, open && "LEADER")
         : (await this.#snapshotOf(open)).position;
     this.#dataVersion ??= new DataVersion(feed, index);
@@ -449,51 +468,57 @@ export class ReplicatedConnection implements ListenerConnection {
     else if (control.kind === "commit") await this.#commitStatement(requestId);
     else if (this.#open === undefined && !this.#hasFailedCommit)
       throw misuse("cannot rollback - no transaction is active");
-    else this.#end();
+    else this.end();
     return NO_RESULT;
   }
 
   async #begin(mode: TransactionMode, options?: BeginOptions): Promise<boolean> {
     if (this.#open !== undefined) throw nestedTransaction();
-    this.#open = { mode, savepoints: [] };
+    this.#open = { mode, savepoints: [], phase: READING };
     if (mode !== "immediate" || this.#options.isReadOnly) return false;
     try {
       this.#checkWritable();
       return await this.#lock(this.#open, options);
     } catch (error) {
-      this.#end();
+      this.end();
       throw error;
     }
   }
 
   /** @returns true if the connection's request id has been applied */
   async #lock(open: OpenTransaction, options: BeginOptions = {}): Promise<boolean> {
-    const { mayBeDuplicate, requestId, isLazy = false } = options;
-    const leader = new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
-    open.leader = leader;
+    const { mayBeDuplicate, requestId, isYieldable = false } = options;
+    const { phase } = open;
+    invariant(phase.name === "reading" || phase.name === "yieldable", "it is locked once");
+    const leader = this.leader ?? new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
+    open.phase = { name: "waiting", leader };
     try {
       const { commandIndex, isDuplicate } = await leader.begin({
         state: this.#state(),
         waitMs: this.#pragmas.busyMs,
         zone: this.zone,
-        isLazy,
+        isYieldable,
       });
       // Its statements would run, and COMMIT would discard them and report success.
       if (isDuplicate && !mayBeDuplicate) throw fromRejection(KEY_REUSED);
-      if ((await open.snapshot?.isCurrent(leader, commandIndex)) === false) {
+      const hasMissedWrite = (open.readIndex ?? commandIndex) !== commandIndex;
+      if (hasMissedWrite || (await open.snapshot?.isCurrent(leader, commandIndex)) === false) {
         throw new SqliteError(
           "SQLITE_BUSY_SNAPSHOT",
           "database is locked: another write has changed what this transaction read; roll back and retry, or use BEGIN IMMEDIATE",
         );
       }
+      for (const sql of "pragmas" in phase ? phase.pragmas : [])
+        await leader.execute("control", sql);
       for (const at of open.savepoints.keys()) await leader.execute("control", `SAVEPOINT s${at}`);
       open.snapshot?.release();
       open.snapshot = undefined;
-      open.lockIndex = commandIndex;
+      open.phase = isYieldable
+        ? { name: "yieldable", leader, pragmas: [] }
+        : { name: "locked", leader, lockIndex: commandIndex };
       return isDuplicate;
     } catch (error) {
-      leader.end();
-      open.leader = undefined;
+      this.#enter(open, READING);
       throw error;
     }
   }
@@ -508,16 +533,16 @@ export class ReplicatedConnection implements ListenerConnection {
     const open = this.#open;
     if (open === undefined) throw misuse("cannot commit - no transaction is active");
     try {
-      if (open.failure !== undefined) throw open.failure;
+      if (open.phase.name === "lost") throw open.phase.failure;
       const options = this.#writeOptions(requestId);
-      const needsEntry = open.leader !== undefined && (await this.#needsEntry(open, options));
-      const receipt = needsEntry ? await open.leader?.commit(result, options) : undefined;
+      const needsEntry = await this.#needsEntry(open, options);
+      const receipt = needsEntry ? await this.leader?.commit(result, options) : undefined;
       if (receipt !== undefined) this.#dataVersion?.onCommit(receipt.index);
       const position = open.snapshot?.position ?? NO_POSITION;
-      this.#end();
+      this.end();
       return receipt ?? { ...position, durability: "local", replayed: false, result };
     } catch (error) {
-      this.#end();
+      this.end();
       this.#hasFailedCommit = true;
       if (open.mode === "savepoint") this.#failedSavepoint = open.savepoints[0];
       throw error;
@@ -529,12 +554,14 @@ export class ReplicatedConnection implements ListenerConnection {
    * still the latest after a barrier. A deposed leader may have granted the lock on an old state.
    */
   async #needsEntry(open: OpenTransaction, { requestId, term }: CommandOptions): Promise<boolean> {
-    if (open.lockIndex === undefined || requestId !== undefined) return true;
-    if (open.isConfirmed) return false;
+    const { phase } = open;
+    if (phase.name !== "locked") return phase.name === "written";
+    if (requestId !== undefined) return true;
+    // The caller's snapshot is at the lock, and has followed a barrier.
+    if (open.readIndex !== undefined) return false;
     if (term !== undefined) return true;
-    const pin = (readers: Readers) => ReadSnapshot.open(readers, false, () => this.#isClosed);
-    open.snapshot ??= await this.#withReaders(pin, "LEADER");
-    return !LOCAL_RULES.isAtLock(open.snapshot, open.lockIndex);
+    open.snapshot = await this.#pin(false, "LEADER");
+    return !LOCAL_RULES.isAtLock(open.snapshot, phase.lockIndex);
   }
 
   async #savepoint(
@@ -542,14 +569,14 @@ export class ReplicatedConnection implements ListenerConnection {
     name: string,
     requestId?: string,
   ): Promise<void> {
-    if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [] };
+    if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [], phase: READING };
     if (kind === "rollback to") this.#restartIfLost(name);
-    const { savepoints = [], mode, failure } = this.#open ?? {};
+    const { savepoints = [], mode, phase } = this.#open ?? {};
     const at = kind === "savepoint" ? savepoints.length : savepoints.lastIndexOf(name);
-    if (at < 0) throw failure ?? misuse(`no such savepoint: ${name}`);
+    if (at < 0) throw phase?.name === "lost" ? phase.failure : misuse(`no such savepoint: ${name}`);
     if (kind === "release" && at === 0 && mode === "savepoint")
       await this.#commitStatement(requestId);
-    else if (failure === undefined) await this.#sendSavepoint(`${kind.toUpperCase()} s${at}`);
+    else await this.#sendSavepoint(`${kind.toUpperCase()} s${at}`);
     savepoints.length = at;
     if (kind !== "release") savepoints.push(name);
     if (kind === "rollback to") this.#restartIfLost(name);
@@ -558,7 +585,7 @@ export class ReplicatedConnection implements ListenerConnection {
   /** If the transaction turns out to be lost, its next statement or its commit reports that. */
   async #sendSavepoint(sql: string): Promise<void> {
     try {
-      await this.#open?.leader?.execute("control", sql);
+      await this.#writer?.execute("control", sql);
     } catch (error) {
       if (!this.#recordLoss(toSqliteError(error))) throw error;
     }
@@ -566,10 +593,12 @@ export class ReplicatedConnection implements ListenerConnection {
 
   async #pragma(pragma: Pragma): Promise<PackedResult> {
     const { name, argument } = pragma;
+    const phase = this.#open?.phase;
     // As in SQLite, `foreign_keys` does not change within a transaction.
-    if (argument !== undefined && (name !== "foreign_keys" || this.#open === undefined)) {
-      if (isFlag(name))
-        await this.#open?.leader?.execute("control", `PRAGMA ${name} = ${isOn(argument)}`);
+    if (argument !== undefined && (name !== "foreign_keys" || phase === undefined)) {
+      const sql = `PRAGMA ${name} = ${isOn(argument)}`;
+      if (isFlag(name) && phase?.name === "yieldable") phase.pragmas.push(sql);
+      else if (isFlag(name)) await this.#writer?.execute("control", sql);
       this.#pragmas.set(name, argument);
     }
     return this.#pragmaResult(pragma);
@@ -592,8 +621,9 @@ export class ReplicatedConnection implements ListenerConnection {
     return { changes, lastInsertRowid: String(lastInsertRowid), toggled };
   }
 
-  #end(): void {
-    this.#open?.leader?.end();
+  /** Rolls back unless the transaction has committed. A running call must be a wait for the lock. */
+  end(): void {
+    if (this.#open !== undefined) this.#enter(this.#open, READING);
     this.#open?.snapshot?.release();
     this.#open = undefined;
     this.#hasFailedCommit = false;

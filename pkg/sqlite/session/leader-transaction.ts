@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from "../../base/index.js";
+import { type Deferred, deferred, invariant } from "../../base/index.js";
 import { notLeaderOf } from "../../replication/driver/term-fence.js";
 import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -34,8 +34,8 @@ export interface LockOptions {
   readonly state: ConnectionState;
   readonly waitMs: number;
   readonly zone?: TimeZone | undefined;
-  /** The caller reads the file itself, so no writer is involved before the first statement. */
-  readonly isLazy?: boolean;
+  /** It reads a snapshot, so no writer is involved before the next `begin`. */
+  readonly isYieldable?: boolean;
 }
 
 interface Granted {
@@ -69,7 +69,10 @@ export class LeaderTransaction {
   readonly #timeoutMs: number;
   #id = "";
   #place: Place = { name: "waiting" };
+  #begun: BeginResponse = { commandIndex: 0, isDuplicate: false };
   #leaderId: string | null = null;
+  /** The caller has read since the last keepalive. */
+  #hasRead = false;
   #isCancelled = false;
   #cancelKeepalive: Cancel | undefined;
   /** The wait for the lock, or for a local statement, which ends when the lock does. */
@@ -83,6 +86,11 @@ export class LeaderTransaction {
     this.#timeoutMs = options.timeoutMs || deps.commitTimeoutMs;
   }
 
+  /** Whether this node has applied everything that the leader had at the grant. */
+  get hasCaughtUp(): boolean {
+    return this.#deps.localWriter.hasApplied(this.#begun.commandIndex);
+  }
+
   /** Its id, while this node's writer runs its statements. */
   get localId(): string | undefined {
     return this.#place.name === "local" && !this.#isCancelled ? this.#id : undefined;
@@ -90,7 +98,8 @@ export class LeaderTransaction {
 
   /**
    * Waits for a leader, and then up to `waitMs` for the lock.
-   * @returns after a lazy begin, `commandIndex` may be that of a later entry without a command
+   * A call after a yieldable one keeps the lock, or waits for it again if it was lost.
+   * @returns if it is yieldable, `commandIndex` may be that of a later entry without a command
    */
   async begin(options: LockOptions): Promise<BeginResponse> {
     const { clock, timers } = this.#deps;
@@ -101,7 +110,9 @@ export class LeaderTransaction {
         throw lostTransaction("its caller cancelled it");
       this.#checkTerm();
       try {
-        return await this.#lock(options);
+        if (this.#id === "" || this.#place.name === "waiting") await this.#lock(options);
+        if (this.#place.name === "granted" && !options.isYieldable) await this.#open(this.#place);
+        return this.#begun;
       } catch (error) {
         const isLost = isLoss(error) && this.#place.name !== "waiting" && !this.#isCancelled;
         if (!isLost && !isLeaderError(error)) throw error;
@@ -155,6 +166,11 @@ export class LeaderTransaction {
     }
   }
 
+  /** The caller reads the file itself, which is not idle time. */
+  markActive(): void {
+    this.#hasRead = true;
+  }
+
   /** Rolls back unless it has committed, and ends a wait for the lock. */
   end(): void {
     this.#isCancelled = true;
@@ -163,12 +179,7 @@ export class LeaderTransaction {
     this.#release();
   }
 
-  async #lock({
-    state,
-    waitMs,
-    zone = ownTimeZone(),
-    isLazy,
-  }: LockOptions): Promise<BeginResponse> {
+  async #lock({ state, waitMs, zone = ownTimeZone() }: LockOptions): Promise<void> {
     const { random, replicator, clock } = this.#deps;
     const { requestId = null, timeoutMs = 0, signal } = this.#options;
     const id = Buffer.from(random.bytes(12)).toString("base64");
@@ -191,19 +202,18 @@ export class LeaderTransaction {
     );
     if ("commandIndex" in response) {
       this.#place = { name: "leader" };
-      return response;
+      this.#begun = response;
+      return;
     }
     const { granted, engine, wallMs, isRemote } = response;
     const clockOffsetMs = isRemote ? wallMs - clock.wallMs() : 0;
     const begin = { id, state, zone, granted, engine, clockOffsetMs };
     this.#leaderId = replicator.leaderId();
     this.#place = { name: "granted", begin, isRemote };
-    const commandIndex = isLazy ? granted.index : await this.#open(this.#place);
-    return { commandIndex, isDuplicate: false };
+    this.#begun = { commandIndex: granted.index, isDuplicate: false };
   }
 
-  /** @returns the last command that the transaction sees */
-  async #open({ begin, isRemote }: Granted): Promise<number> {
+  async #open({ begin, isRemote }: Granted): Promise<void> {
     const { localWriter } = this.#deps;
     const { id } = begin;
     const commandIndex = await localWriter.begin(begin);
@@ -213,23 +223,18 @@ export class LeaderTransaction {
     }
     if (commandIndex === undefined) {
       this.#place = { name: "leader" };
-      const response = whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
-        this.#request<BeginResponse>({ kind: "open", id }, this.#timeoutOf(options), options),
-      );
-      return (await response).commandIndex;
+      this.#begun = await this.#callWriter({ kind: "open", id });
+      return;
     }
     const count = localWriter.statements.value;
     this.#place = { name: "local", isRemote, startCount: count, reportedCount: count };
+    this.#begun = { commandIndex, isDuplicate: false };
     this.#keepAlive(id);
-    return commandIndex;
   }
 
   async #run(request: StatementRequest): Promise<StatementResponse> {
-    if (this.#place.name === "granted") await this.#open(this.#place);
-    if (this.#place.name === "leader")
-      return whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
-        this.#request<StatementResponse>(request, this.#timeoutOf(options), options),
-      );
+    invariant(this.#place.name !== "granted", "a statement follows its begin on a writer");
+    if (this.#place.name === "leader") return this.#callWriter(request);
     const response = await this.#runLocally(request);
     if (typeof response === "string" || response.message !== lostTransaction().message)
       return response;
@@ -255,7 +260,6 @@ export class LeaderTransaction {
   /** @returns the transcript, if the leader's writer does not have the transaction */
   async #finish(): Promise<Uint8Array | undefined> {
     this.#checkTerm();
-    if (this.#place.name === "granted") await this.#open(this.#place).catch(throwAsLoss);
     const place = this.#place;
     if (place.name === "lost") throw await this.#askForLoss();
     this.#place = { name: "leader" };
@@ -302,8 +306,10 @@ export class LeaderTransaction {
     return { id: this.#id, options, extraMs: 0, isAbandoned: () => this.#isCancelled };
   }
 
-  #timeoutOf({ timeoutMs }: CommandOptions): number {
-    return timeoutMs || this.#timeoutMs;
+  #callWriter<T>(request: GateRequest): Promise<T> {
+    return whileLeaderWorks(this.#deps, this.#longCall(this.#options), (options) =>
+      this.#request<T>(request, options.timeoutMs || this.#timeoutMs, options),
+    );
   }
 
   /** @param quietMs - the time since the last keepalive */
@@ -336,12 +342,14 @@ export class LeaderTransaction {
       this.#running?.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader is silent"));
   }
 
-  /** @returns undefined if no local statement has run since the last call */
+  /** @returns undefined if the transaction has been idle since the last call */
   #takeActivity(): { readonly statements: number } | undefined {
     const place = this.#place;
     const { statements } = this.#deps.localWriter;
-    if (place.name !== "local") return undefined;
-    if (statements.value === place.reportedCount && statements.running === undefined)
+    const hasRead = this.#hasRead;
+    this.#hasRead = false;
+    if (place.name !== "local") return hasRead ? { statements: 0 } : undefined;
+    if (!hasRead && statements.value === place.reportedCount && statements.running === undefined)
       return undefined;
     place.reportedCount = statements.value;
     return { statements: statements.endedSince(place.startCount) };

@@ -31,15 +31,18 @@ export class LocalWriter {
     this.statements = deps.statements;
   }
 
+  hasApplied(index: number): boolean {
+    return LOCAL_RULES.hasCaughtUp(this.#deps.position(), index);
+  }
+
   /**
    * LT-3: gives up soon, because all other writers of the cluster wait meanwhile.
    * @returns the last command that the transaction sees; undefined if it must run on the leader
    */
   async begin(request: LocalBegin): Promise<number | undefined> {
-    const { clock, timers, replicator, position } = this.#deps;
+    const { clock, timers, replicator } = this.#deps;
     const { catchUpMs, laggingMs } = SQLITE_LIMITS;
-    const { index } = request.granted;
-    const isBehind = !LOCAL_RULES.hasCaughtUp(position(), index);
+    const isBehind = !this.hasApplied(request.granted.index);
     // That statement has lost its lock, and may be endless.
     if (this.statements.running !== undefined) return undefined;
     if (!this.#deps.isTrusted()) return undefined;

@@ -76,7 +76,7 @@ class Run {
     };
     try {
       await at(point++);
-      await (random.chance(1, 2) ? connection.beginLazily() : connection.begin("immediate"));
+      await (random.chance(1, 2) ? connection.beginYieldable() : connection.begin("immediate"));
       const [v] = await execute("SELECT v FROM n");
       const writes = [
         `INSERT INTO journal SELECT count(*), ${id} FROM journal`,

@@ -1,6 +1,9 @@
 import { expect, it } from "vitest";
 import { delay } from "../../../pkg/runtime/index.js";
 import { DriverLink, LOST } from "../../../pkg/sqlite/drivers/link/link.js";
+import { planOf } from "../../../pkg/sqlite/drivers/plan.js";
+import { NEW_STATE } from "../../../pkg/sqlite/drivers/protocol.js";
+import { mayCommit } from "../../../pkg/sqlite/drivers/route.js";
 import { LocalClients } from "../../../pkg/sqlite/drivers/server/clients.js";
 import { unwrap } from "../../../pkg/sqlite/remote/protocol.js";
 import { closedError } from "../../../pkg/sqlite/replica/thread.js";
@@ -57,7 +60,13 @@ function clientOf({ time }: SqliteCluster, member: SqliteMember) {
     await member.start();
     isUp = true;
   };
-  const execute = async (sql: string) => unwrap(unwrap(await link.call("execute", [1, sql, []])));
+  let state = NEW_STATE;
+  const execute = async (sql: string) => {
+    const options = { mayCommit: mayCommit(planOf(sql), state) };
+    const response = unwrap(await link.call("execute", [1, sql, [], options]));
+    state = response.state;
+    return unwrap(response);
+  };
   return { link, restart, execute };
 }
 

@@ -90,7 +90,11 @@ export class SqliteMember extends SimNode {
       localWriter: this.#localWriter,
       commitTimeoutMs: 5_000,
       applyingMs: () => writer.applyTimer.applyingMs,
-      withReaders: (level, read) => replicator.read(level).then(() => read(writer.readers)),
+      withReaders: async (level, read) => {
+        await replicator.read(level);
+        // A killed process opens no file.
+        return this.system === writer.system ? read(writer.readers) : new Promise(() => {});
+      },
       beforeWrite: async () => {},
     };
   }

@@ -10,7 +10,7 @@ import type { DriverCall } from "../protocol.js";
 const LENGTH_BYTES = 4;
 
 /** Raise it with every change of `DriverCalls`. `Hello` and the response to it never change. */
-export const LINK_VERSION = 3;
+export const LINK_VERSION = 4;
 
 /** The variable that names the launch to which a process belongs. */
 export const LAUNCH_VARIABLE = "NORNIC_LAUNCH";

@@ -3,16 +3,16 @@ import { ReplicationError } from "../../../replication/errors.js";
 import type { Cancel, Timers } from "../../../runtime/index.js";
 import { type Response, toFailure, unwrap } from "../../remote/protocol.js";
 import { parseControl } from "../../session/control.js";
-import { classify } from "../../sql/classify.js";
 import { unknownOutcome } from "../errors.js";
 import { DRIVER_LIMITS } from "../limits.js";
-import type {
-  DriverCall,
-  HandleOptions,
-  SavedSession,
-  SessionResponse,
-  SessionState,
-  StatementRequest,
+import {
+  type DriverCall,
+  type DriverCalls,
+  type HandleOptions,
+  NEW_STATE,
+  type SavedSession,
+  type SessionResponse,
+  type SessionState,
 } from "../protocol.js";
 
 /** The connection ended before the response. The node may have run the call. */
@@ -100,8 +100,7 @@ export class DriverLink {
 
   async #callResumably(...[method, args]: DriverCall): Promise<Response> {
     const id = args[0] as number;
-    if (method === "execute" || method === "describe" || method === "confirm")
-      return this.#callSession(method, args);
+    if (method === "execute" || method === "describe") return this.#callSession(method, args);
     if (NOT_REPEATED.includes(method)) {
       if (method === "close") this.#handles.delete(id);
       if (method === "endRead") endTransaction(this.#handles.get(id));
@@ -120,11 +119,8 @@ export class DriverLink {
     }
   }
 
-  async #callSession(
-    method: "execute" | "describe" | "confirm",
-    args: readonly unknown[],
-  ): Promise<Response> {
-    const [id, sql] = args as [number, string];
+  async #callSession(...[method, args]: DriverCall): Promise<Response> {
+    const [id, sql, params, options] = args as Parameters<DriverCalls["execute"]>;
     const handle = this.#handles.get(id);
     this.#requests += 1;
     const request = { id: `${this.#deps.clientId}${this.#requests}`, isRepeated: false };
@@ -133,10 +129,8 @@ export class DriverLink {
         const connection = await this.#connection();
         if (handle === undefined) return (await connection.call(method, args)) as Response;
         if (handle.connection !== connection && !(await reopen(id, handle, connection))) continue;
-        const response = await (method === "execute"
-          ? connection.call("executeAs", [request, ...args])
-          : connection.call(method, args));
-        request.isRepeated = method === "execute";
+        const response = await connection.call(method, [id, sql, params, { ...options, request }]);
+        request.isRepeated = options?.mayCommit === true;
         if (response === LOST) continue;
         if (response.failure !== undefined) return response;
         const { saved = handle.saved, ...value } = response.value as SessionResponse;
@@ -145,7 +139,8 @@ export class DriverLink {
       }
     } catch (error) {
       if (handle === undefined) throw error;
-      return { value: withoutNode(handle, method === "execute" ? sql : "", request, error) };
+      const cause = request.isRepeated ? unknownOutcome(error) : error;
+      return { value: withoutNode(handle, method === "execute" ? sql : "", cause) };
     }
   }
 
@@ -231,8 +226,6 @@ export class DriverLink {
   }
 }
 
-const NEW_STATE: SessionState = { transaction: "none", changes: 0, lastInsertRowid: 0n };
-
 /** These have nothing to do on a new node. */
 const NOT_REPEATED: readonly DriverCall[0][] = ["close", "alive", "markRead", "endRead"];
 
@@ -253,12 +246,7 @@ async function reopen(id: number, handle: Handle, connection: NodeConnection): P
 }
 
 /** Responds in place of a node that has not come back. A library can still end its transaction. */
-function withoutNode(
-  handle: Handle,
-  sql: string,
-  { isRepeated }: StatementRequest,
-  cause: unknown,
-): SessionResponse {
+function withoutNode(handle: Handle, sql: string, cause: unknown): SessionResponse {
   const kind = parseControl(sql)?.kind;
   const wasOpen = handle.state.transaction !== "none";
   const ends = kind === "commit" || kind === "rollback";
@@ -266,14 +254,10 @@ function withoutNode(
   handle.state = {
     ...handle.state,
     direct: undefined,
-    transaction: wasOpen && !ends ? "failed" : "none",
+    transaction: wasOpen && !ends ? "lost" : "none",
   };
   const { state } = handle;
   if (wasOpen && (kind === "rollback" || kind === "rollback to"))
     return { value: { ...state, columns: [], rows: [] }, state };
-  const mayCommit = wasOpen
-    ? kind === "commit" || kind === "release"
-    : kind === undefined && isRepeated && !classify(sql).isReadOnly;
-  const error = isRepeated && mayCommit ? unknownOutcome(cause) : cause;
-  return { ...toFailure(error), state } as SessionResponse;
+  return { ...toFailure(cause), state } as SessionResponse;
 }

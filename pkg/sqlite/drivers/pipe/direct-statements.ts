@@ -1,3 +1,4 @@
+import { invariant } from "../../../base/index.js";
 import type { ConnectionResult, DirectProgress } from "../../api/connection.js";
 import type { PackedResult } from "../../format/command.js";
 import { lostResponse, lostTransaction } from "../../format/gate-protocol.js";
@@ -48,7 +49,9 @@ export class DirectStatements {
   ): ConnectionResult | undefined {
     const { state } = this.#reader;
     const params = stringify(checkParams(values));
-    if (state.direct === undefined || sql.length + params.length > CHARS_MAX) return undefined;
+    const hasLock = state.transaction === "locked" || state.transaction === "written";
+    invariant(hasLock && state.direct !== undefined, "a direct statement needs the lock");
+    if (sql.length + params.length > CHARS_MAX) return undefined;
     const request = {
       kind: "statement",
       id: state.direct.id,

@@ -5,12 +5,10 @@
 
 import { ReplicationError } from "../../../replication/errors.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
-import { parseControl } from "../../session/control.js";
-import { classify } from "../../sql/classify.js";
 import { parse, stringify } from "../../values.js";
 import type { OnLine } from "../../writer/pipe/pipe-server.js";
 import { unknownOutcome } from "../errors.js";
-import type { DriverCall } from "../protocol.js";
+import { type DriverCall, NEW_STATE, type StatementOptions } from "../protocol.js";
 import type { PipeClient } from "./pipe-client.js";
 
 type Message = readonly [needsResponse: boolean, ...DriverCall];
@@ -31,18 +29,12 @@ export function tellThrough(pipe: PipeClient, call: DriverCall): boolean {
   return pipe.send(stringify([false, ...call]));
 }
 
-/** @returns undefined if the node has closed the pipe, and the call has had no effect */
+/** @returns undefined if the node has closed the pipe, and the call has not committed */
 export function callThrough(pipe: PipeClient, call: DriverCall): Response | undefined {
   if (!pipe.send(stringify([true, ...call]))) return undefined;
   const line = pipe.receive();
   if (line !== undefined) return parse(line) as Response;
-  if (call[0] !== "execute" || !mayCommit(call[1][1] as string)) return undefined;
+  if (call[0] !== "execute" || !(call[1][3] as StatementOptions).mayCommit) return undefined;
   const cause = new ReplicationError("CLOSED", "`run` has ended this instance, or has stopped");
-  const state = { transaction: "none", changes: 0, lastInsertRowid: 0n };
-  return { value: { ...toFailure(unknownOutcome(cause)), state } };
-}
-
-function mayCommit(sql: string): boolean {
-  const kind = parseControl(sql)?.kind;
-  return kind === undefined ? !classify(sql).isReadOnly : kind === "commit" || kind === "release";
+  return { value: { ...toFailure(unknownOutcome(cause)), state: NEW_STATE } };
 }

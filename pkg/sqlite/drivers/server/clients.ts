@@ -3,6 +3,7 @@ import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import { invalid } from "../../errors.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
+import type { PhaseName } from "../../session/connection.js";
 import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
@@ -189,16 +190,17 @@ function sampleUse(entry: Entry, isWriterActive: boolean): void {
   entry.hasUsedDatabase = false;
   entry.idleMs = isActive ? 0 : entry.idleMs + DRIVER_LIMITS.probeMs;
   // The leader has ended an idle transaction, which its session learns only at the next statement.
-  const isLocked = transactions.includes("locked") && entry.idleMs <= SQLITE_LIMITS.idleMs;
-  entry.usesDatabase =
-    calls > 0 || isLocked || transactions.includes("deferred") || (missedProbes > 0 && isActive);
+  const isOpen = (phase: PhaseName): boolean =>
+    phase === "reading" ||
+    (phase !== "none" && phase !== "lost" && entry.idleMs <= SQLITE_LIMITS.idleMs);
+  entry.usesDatabase = calls > 0 || transactions.some(isOpen) || (missedProbes > 0 && isActive);
 }
 
 async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Response> {
   const { server } = entry;
   const isReading = method === "alive" && args[0] === true;
   if (method === "alive" && !isReading) entry.missedProbes = 0;
-  if (isReading || method === "execute" || method === "executeAs") entry.hasUsedDatabase = true;
+  if (isReading || method === "execute") entry.hasUsedDatabase = true;
   if (method === "listening") entry.isListening = true;
   if (method === "alive" || method === "listening" || method === "stop") return {};
   entry.calls += 1;

@@ -13,8 +13,8 @@ export function isRefusal(error: unknown): error is Error {
 /** Repeats a call that an unavailable cluster has refused. */
 export async function acrossOutage<T>(
   { clock, timers, commitTimeoutMs }: ConnectionDeps,
-  mayRepeat: () => boolean,
   attempt: () => Promise<T>,
+  mayRepeat = (): boolean => true,
 ): Promise<T> {
   const { outageTimeouts, busyMsMin, pollMs } = DRIVER_LIMITS;
   const startMs = clock.monotonicMs();

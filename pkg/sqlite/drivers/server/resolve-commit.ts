@@ -20,7 +20,7 @@ export async function hasCommitted(
     return (await connection.commit(null)).replayed;
   };
   try {
-    return await acrossOutage(deps, () => true, resolve);
+    return await acrossOutage(deps, resolve);
   } catch (error) {
     throw unknownOutcome(error);
   } finally {

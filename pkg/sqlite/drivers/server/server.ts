@@ -10,7 +10,6 @@ import type {
   SavedSession,
   SessionResponse,
   SessionState,
-  StatementRequest,
 } from "../protocol.js";
 import { acrossOutage } from "./outage.js";
 import { DriverSession } from "./session.js";
@@ -58,24 +57,14 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     this.#sessions.set(handle, session);
   }
 
-  execute(...args: Parameters<DriverCalls["execute"]>): Promise<SessionResponse> {
-    return this.#execute(undefined, ...args);
+  execute(...[handle, ...args]: Parameters<DriverCalls["execute"]>): Promise<SessionResponse> {
+    return this.#session(handle)
+      .execute(...args)
+      .finally(this.#deps.afterStatement);
   }
 
-  async executeAs(
-    request: StatementRequest,
-    ...args: Parameters<DriverCalls["execute"]>
-  ): Promise<SessionResponse> {
-    const session = this.#session(args[0]);
-    return { ...(await this.#execute(request, ...args)), saved: session.save() };
-  }
-
-  confirm(handle: number): Promise<SessionResponse> {
-    return this.#session(handle).confirm();
-  }
-
-  markRead(handle: number): void {
-    this.#sessions.get(handle)?.markRead();
+  markRead(handle: number, index: number): void {
+    this.#sessions.get(handle)?.markRead(index);
   }
 
   endRead(handle: number): void {
@@ -95,21 +84,12 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     const { connectionDeps: deps, passBarrier } = this.#deps;
     const mayWait = (): boolean => !this.#isClosed;
     const pass = (): Promise<DriverPass> => passBarrier(needsMemory, level);
-    return acrossOutage(deps, mayWait, () => whileApplying(deps, mayWait, pass));
+    return acrossOutage(deps, () => whileApplying(deps, mayWait, pass), mayWait);
   }
 
   async closeAll(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#sessions.keys()].map((handle) => this.close(handle)));
-  }
-
-  #execute(
-    request: StatementRequest | undefined,
-    ...[handle, ...args]: Parameters<DriverCalls["execute"]>
-  ): Promise<SessionResponse> {
-    const session = this.#session(handle);
-    session.request = request;
-    return session.execute(...args).finally(this.#deps.afterStatement);
   }
 
   #session(handle: number): DriverSession {

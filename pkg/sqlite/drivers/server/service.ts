@@ -62,9 +62,7 @@ export class DriverService {
   async #beforeOpen({ mustExist }: HandleOptions): Promise<void> {
     const { node } = this.#deps;
     await this.ready();
-    const exists = await acrossOutage(this.#connectionDeps, always, () =>
-      node.beforeOpen(!mustExist),
-    );
+    const exists = await acrossOutage(this.#connectionDeps, () => node.beforeOpen(!mustExist));
     // Some programs create their schema only after an open has failed.
     if (mustExist && !exists && !this.#hasOpened && !(await this.#hasSchema()))
       throw new Error("the database is empty, and this mode does not create it");
@@ -73,7 +71,7 @@ export class DriverService {
 
   async #hasSchema(): Promise<boolean> {
     const deps = this.#connectionDeps;
-    await acrossOutage(deps, always, () => deps.withReaders({}, async () => {}));
+    await acrossOutage(deps, () => deps.withReaders({}, async () => {}));
     return (await this.#deps.node.query("SELECT 1 FROM sqlite_schema LIMIT 1")).length > 0;
   }
 
@@ -124,5 +122,3 @@ export class DriverService {
     await started.then(() => node.ready()).finally(() => cancel());
   }
 }
-
-const always = (): boolean => true;

@@ -1,19 +1,13 @@
 import { isDiskRefusal } from "../../../replication/driver/disk-conditions.js";
-import type {
-  ConnectionOptions,
-  ConnectionResult,
-  DirectProgress,
-  SavedTransaction,
-} from "../../api/connection.js";
+import type { ConnectionOptions, ConnectionResult } from "../../api/connection.js";
 import { fromRejection, sqliteCodeOf } from "../../errors.js";
 import { lostTransaction } from "../../format/gate-protocol.js";
-import type { TimeZone } from "../../format/time-zone.js";
 import { toFailure } from "../../remote/protocol.js";
 import { ReplicatedConnection } from "../../session/connection.js";
-import { type Control, parseControl } from "../../session/control.js";
+import { parseControl } from "../../session/control.js";
 import type { ConnectionDeps } from "../../session/deps.js";
+import { NO_RESULT } from "../../session/results.js";
 import { classify } from "../../sql/classify.js";
-import { hasWritingCall } from "../../sql/writing-call.js";
 import type { SqlParams } from "../../values.js";
 import { unknownOutcome } from "../errors.js";
 import { DRIVER_LIMITS } from "../limits.js";
@@ -22,30 +16,23 @@ import type {
   SavedSession,
   SessionResponse,
   SessionState,
-  StatementRequest,
+  StatementOptions,
 } from "../protocol.js";
 import { acrossOutage, isRefusal } from "./outage.js";
 import { hasCommitted } from "./resolve-commit.js";
 import type { LockHolder, ThreadLock } from "./thread-lock.js";
 
-const NO_RESULT: ConnectionResult = { columns: [], rows: [], changes: 0, lastInsertRowid: 0n };
-const always = (): boolean => true;
-
 /** In the node's thread: the connection of one handle, which sends one call at a time. */
 export class DriverSession implements LockHolder {
-  /** Identifies the next statement, if the client chooses the request ids. */
-  request: StatementRequest | undefined;
   readonly #deps: ConnectionDeps;
   readonly #write: ConnectionOptions["write"];
   readonly #lock: ThreadLock;
   readonly #options: HandleOptions;
   readonly #connection: ReplicatedConnection;
-  /** Defined while a plain BEGIN holds the lock, and its transaction has not written. */
-  #early: { readonly hasRead: boolean; readonly hasBarrier?: boolean } | undefined;
   /** Undefined during a call. */
   #idleSinceMs: number | undefined;
-  #yielding: Promise<void> | undefined;
-  #ending: Promise<void> | undefined;
+  /** See `SessionState.hasBarrier`. */
+  #hasBarrier = false;
 
   constructor(
     deps: ConnectionDeps,
@@ -66,21 +53,21 @@ export class DriverSession implements LockHolder {
     });
   }
 
-  execute(
+  async execute(
     sql: string,
     params: SqlParams,
-    zone?: TimeZone,
-    rowsMax?: number,
-    progress?: DirectProgress,
+    options: StatementOptions = {},
   ): Promise<SessionResponse> {
+    const { zone, progress, request } = options;
     this.#connection.zone = zone;
     this.#connection.continueAfter(progress);
-    const { request } = this;
-    return this.#respond(() =>
-      request?.isRepeated
-        ? this.#repeat(sql, params, request, rowsMax)
-        : this.#execute(sql, params, rowsMax),
+    const run = (): Promise<ConnectionResult> => this.#execute(sql, params, options);
+    const response = await this.#respond(
+      request?.isRepeated ? () => this.#repeat(request.id, run) : run,
     );
+    if (request === undefined) return response;
+    const { transaction } = this.#connection;
+    return { ...response, saved: { connection: this.#connection.save(), transaction } };
   }
 
   get isDirect(): boolean {
@@ -88,11 +75,7 @@ export class DriverSession implements LockHolder {
   }
 
   get transaction(): SessionState["transaction"] {
-    return this.#state().transaction;
-  }
-
-  save(): SavedSession {
-    return { connection: this.#connection.save(), transaction: this.#connection.transaction };
+    return this.#connection.phase;
   }
 
   /** Continues the session of a node that has gone. */
@@ -102,28 +85,15 @@ export class DriverSession implements LockHolder {
     if (transaction !== undefined) this.#connection.reopen(failure, transaction);
   }
 
-  confirm(): Promise<SessionResponse> {
-    return this.#respond(async () => {
-      this.#early &&= { hasRead: true };
-      await acrossOutage(this.#deps, always, () => this.#connection.confirmLock());
-      return NO_RESULT;
-    });
-  }
-
   /** This and `endRead` take effect at once, because the client does not wait for a response. */
-  markRead(): void {
-    this.#early &&= { hasRead: true };
-    this.#connection.markConfirmed();
+  markRead(index: number): void {
+    this.#connection.markRead(index);
     this.#idleSinceMs = this.#deps.clock.monotonicMs();
   }
 
   endRead(): void {
-    const end = (): void => {
-      this.#connection.rollBackNow();
-      this.#releaseIfUnused();
-    };
-    if (this.#yielding === undefined) end();
-    else this.#ending = this.#yielding.then(end);
+    this.#connection.end();
+    this.#releaseIfUnused();
   }
 
   describe(sql: string): Promise<SessionResponse> {
@@ -135,21 +105,16 @@ export class DriverSession implements LockHolder {
     this.#releaseIfUnused();
   }
 
-  yieldLock(idleMs: number): Promise<void> | undefined {
+  async yieldLock(idleMs: number): Promise<void> {
     const sinceMs = this.#idleSinceMs ?? Number.POSITIVE_INFINITY;
-    if (this.#early === undefined || this.#deps.clock.monotonicMs() - sinceMs < idleMs) return;
-    // After a failure the transaction keeps the lock, or reports its loss at the next statement.
-    const settle = (): void => {
-      this.#yielding = undefined;
-      this.#releaseIfUnused();
-    };
-    this.#yielding ??= this.#connection.yieldLock(this.#early.hasRead).then(settle, settle);
-    return this.#yielding;
+    if (this.#deps.clock.monotonicMs() - sinceMs < idleMs) return;
+    await this.#connection.yieldLock();
+    if (this.#idleSinceMs !== undefined) this.#releaseIfUnused();
   }
 
   async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
     this.#idleSinceMs = undefined;
-    await (this.#yielding ?? this.#ending);
+    this.#hasBarrier = false;
     try {
       return { value: await run(), state: this.#state() };
     } catch (error) {
@@ -162,66 +127,66 @@ export class DriverSession implements LockHolder {
 
   /** DL-1: runs a statement that the previous node may have committed. */
   async #repeat(
-    sql: string,
-    params: SqlParams,
-    { id }: StatementRequest,
-    rowsMax?: number,
+    requestId: string,
+    run: () => Promise<ConnectionResult>,
   ): Promise<ConnectionResult> {
-    const control = parseControl(sql);
-    const { transaction } = this.#connection;
-    if (transaction !== undefined && commits(control, transaction)) {
-      const resolved = hasCommitted(this.#deps, { ...this.#write, requestId: id });
-      const isCommitted = await resolved.catch(async (error: unknown) => {
-        await this.#connection.execute("COMMIT").catch(() => {});
-        throw error;
+    const connection = this.#connection;
+    // A refusal of this attempt says nothing about the first one.
+    if (connection.isAutocommit)
+      return run().catch((error: unknown) => {
+        throw isRefusal(error) ? unknownOutcome(error) : error;
       });
-      // This only ends the session's record of the transaction.
-      if (isCommitted) return this.#connection.execute("ROLLBACK");
-    }
-    try {
-      return await this.#execute(sql, params, rowsMax);
-    } catch (error) {
-      const isWrite = transaction === undefined && !control && !classify(sql).isReadOnly;
-      // A refusal of this attempt says nothing about the first one.
-      throw isWrite && isRefusal(error) ? unknownOutcome(error) : error;
-    }
+    const resolved = hasCommitted(this.#deps, { ...this.#write, requestId });
+    const isCommitted = await resolved.catch(async (error: unknown) => {
+      await connection.execute("COMMIT").catch(() => {});
+      throw error;
+    });
+    // ROLLBACK only ends the session's record of the transaction.
+    return isCommitted ? connection.execute("ROLLBACK") : run();
   }
 
   /** Waits for the other handles of the thread if the statement needs the lock, and then runs it. */
-  async #execute(sql: string, params: SqlParams, rowsMax?: number): Promise<ConnectionResult> {
-    const { isAutocommit, hasFailed } = this.#connection;
-    const { isQueryOnly, busyMs } = this.#connection.save();
+  async #execute(sql: string, params: SqlParams, { rowsMax, request }: StatementOptions) {
+    const connection = this.#connection;
+    const { isAutocommit, phase } = connection;
+    const { isQueryOnly, busyMs } = connection.save();
     const { isReadOnly, isBlocking } = this.#options;
     const control = parseControl(sql);
     const mode = control?.kind === "begin" && isAutocommit ? control.mode : undefined;
     const writes = control === undefined && !classify(sql).isReadOnly;
-    if (control === undefined)
-      this.#early &&= writes || hasWritingCall(sql) ? undefined : { hasRead: true };
-    if (!isReadOnly && !isQueryOnly && !hasFailed && this.#lock.holder !== this) {
+    if (!isReadOnly && !isQueryOnly && phase !== "lost" && this.#lock.holder !== this) {
       if (mode === "deferred" && this.#lock.holder === undefined) return this.#beginWithLock();
       // A write in autocommit waits for the lock, but does not keep it.
       const nextHolder = writes && isAutocommit ? undefined : this;
       if (writes || mode === "immediate") await this.#lock.acquire(nextHolder, busyMs, isBlocking);
     }
+    // A commit with a request id is logged, even if its transaction has not written.
+    const requestId = phase === "locked" ? undefined : request?.id;
+    const attempt = () => connection.execute(sql, params, requestId, rowsMax);
     try {
-      return await this.#run(sql, params, rowsMax);
+      return await acrossOutage(
+        this.#deps,
+        attempt,
+        () => connection.isAutocommit === isAutocommit,
+      );
     } catch (error) {
-      const isCommit = control !== undefined && !isAutocommit && this.#connection.isAutocommit;
+      const isCommit = control !== undefined && !isAutocommit && connection.isAutocommit;
       throw isCommit ? this.#commitError(error) : error;
     }
   }
 
   async #beginWithLock(): Promise<ConnectionResult> {
+    const connection = this.#connection;
     await this.#lock.acquire(this, 0, false);
     try {
       const barrier = this.#passEarlyBarrier();
-      await acrossOutage(this.#deps, always, () => this.#connection.beginLazily());
-      this.#early = { hasRead: false, hasBarrier: await barrier };
+      await acrossOutage(this.#deps, () => connection.beginYieldable());
+      this.#hasBarrier = (await barrier) && connection.leader?.hasCaughtUp === true;
       return NO_RESULT;
     } catch {
       // A plain BEGIN cannot fail in SQLite, and libraries do not recover if it does. The first
       // statement that needs the lock or the cluster reports the cause.
-      return this.#run("BEGIN", []);
+      return connection.execute("BEGIN");
     }
   }
 
@@ -236,18 +201,6 @@ export class DriverSession implements LockHolder {
     return withReaders(options, async () => true).catch(() => false);
   }
 
-  #run(sql: string, params: SqlParams, rowsMax?: number): Promise<ConnectionResult> {
-    const connection = this.#connection;
-    const { isAutocommit, lockIndex } = connection;
-    // A commit with a request id is logged, even if its transaction has not written.
-    const requestId = lockIndex === undefined ? this.request?.id : undefined;
-    return acrossOutage(
-      this.#deps,
-      () => connection.isAutocommit === isAutocommit,
-      () => connection.execute(sql, params, requestId, rowsMax),
-    );
-  }
-
   /** A failed commit ends the transaction, also after errors with which SQLite keeps it open. */
   #commitError(error: unknown): unknown {
     if (isRefusal(error) && !isDiskRefusal(error)) return lostTransaction(error.message);
@@ -257,28 +210,20 @@ export class DriverSession implements LockHolder {
   }
 
   #releaseIfUnused(): void {
-    if (this.#connection.holdsLock) return;
-    this.#early = undefined;
-    this.#lock.release(this);
+    if (this.#connection.leader === undefined) this.#lock.release(this);
   }
 
   #state(): SessionState {
-    const { isAutocommit, hasFailed, holdsLock, lockIndex } = this.#connection;
+    const { phase, readIndex, direct, transaction } = this.#connection;
     const { changes, lastInsertRowid } = this.#connection.save();
-    const open = holdsLock ? "locked" : hasFailed ? "failed" : "deferred";
     return {
-      transaction: isAutocommit ? "none" : open,
-      lockIndex,
-      isYieldable: this.#early !== undefined,
-      hasBarrier: this.#early?.hasBarrier === true,
-      direct: this.#early === undefined ? this.#connection.direct : undefined,
+      transaction: phase,
+      readIndex,
+      hasBarrier: this.#hasBarrier,
+      savepoints: transaction?.mode === "savepoint" ? transaction.savepoints : undefined,
+      direct,
       changes,
       lastInsertRowid: BigInt(lastInsertRowid),
     };
   }
-}
-
-function commits(control: Control | undefined, { mode, savepoints }: SavedTransaction): boolean {
-  if (control?.kind !== "release") return control?.kind === "commit";
-  return mode === "savepoint" && savepoints.lastIndexOf(control.name) === 0;
 }

@@ -58,7 +58,7 @@ export function onRequest(
       return leads(view) ? lockStatus(step) : notLeading();
     default:
       if (holder?.request.id === request.id && request.statements !== undefined) {
-        holder.statements = request.statements;
+        holder.statements = Math.max(holder.statements, request.statements);
         markActive(step);
       }
       return keepAlive(step, request.id, contact);
