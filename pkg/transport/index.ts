@@ -18,13 +18,5 @@ export { decodeEnvelope, type Envelope, encodeFrame } from "./codec/envelope.js"
 export type { WALBatch } from "./codec/messages.js";
 export { FRAME_BYTES_MAX, FrameParser, writeFrameHeader } from "./frame/frame-parser.js";
 export { certifies } from "./tcp/handshake.js";
-export {
-  sendFence,
-  sendHeartbeat,
-  sendPromote,
-  sendRaftAppendEntries,
-  sendRaftVote,
-  sendWALBatch,
-} from "./tcp/nornicdb-calls.js";
 export type { TransportOptions } from "./tcp/options.js";
 export { type ClusterTransport, createTransport } from "./tcp/tcp-transport.js";

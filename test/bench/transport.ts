@@ -14,10 +14,10 @@ import {
   encodeCommand,
   FrameParser,
   MessageType,
-  sendWALBatch,
   type WALBatch,
   writeFrameHeader,
 } from "../../pkg/transport/index.js";
+import { sendWALBatch } from "../support/nornicdb-calls.js";
 import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.js";
 
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);

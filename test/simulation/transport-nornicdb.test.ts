@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, it } from "vitest";
 import type { PeerConnection, PeerMessage } from "../../pkg/replication/ports/index.js";
+import { MessageType } from "../../pkg/transport/index.js";
 import {
-  MessageType,
   sendFence,
   sendHeartbeat,
   sendPromote,
   sendRaftAppendEntries,
   sendRaftVote,
   sendWALBatch,
-} from "../../pkg/transport/index.js";
+} from "../support/nornicdb-calls.js";
 import { codeOf, frame, TransportSimulation } from "./transport-simulation.js";
 
 const legacy = { secret: undefined, insecure: true, legacyPeers: true };

@@ -1,6 +1,6 @@
-import type { CallOptions, PeerConnection, PeerPayload } from "../../replication/ports/index.js";
-import { TransportError } from "../../replication/ports/index.js";
-import { MessageType, messageName } from "../codec/codes.js";
+import type { CallOptions, PeerConnection, PeerPayload } from "../../pkg/replication/ports/index.js";
+import { TransportError } from "../../pkg/replication/ports/index.js";
+import { MessageType, messageName } from "../../pkg/transport/codec/codes.js";
 import type {
   AppendEntries,
   AppendEntriesResponse,
@@ -14,7 +14,7 @@ import type {
   VoteResponse,
   WALBatch,
   WALBatchResponse,
-} from "../codec/messages.js";
+} from "../../pkg/transport/codec/messages.js";
 
 /**
  * Builds a typed RPC function for one request type. That function checks the message type of the
