@@ -63,6 +63,11 @@ export const SQLITE_LIMITS = {
   /** How long an idle transaction keeps the write lock, without and with others waiting. */
   idleMs: 60_000,
   contendedIdleMs: 5_000,
+  /** How long a plain BEGIN that has not written keeps a write waiting, and another plain BEGIN. */
+  yieldToWriteMs: 1_000,
+  yieldToReaderMs: 4_000,
+  /** How long it then waits for a snapshot of its node, before it releases the lock without one. */
+  yieldSnapshotMs: 250,
   /** A transaction whose node is silent for this long yields the lock to a waiting write. */
   silentMs: 3_000,
   /** The same for a node whose connection has closed, as it does when its process dies. */

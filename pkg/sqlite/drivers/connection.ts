@@ -69,6 +69,7 @@ export class DriverConnection {
   #changed: "nothing" | "rows" | "schema" = "nothing";
   /** The schema was read under the write lock, so that no other connection can change it. */
   #hasLockedSchema = false;
+  /** When the last `markRead`, or the barrier of BEGIN, becomes too old. */
   #markedUntilMs = 0;
   /** `ReplicaFile.writes` at the response to BEGIN, if that has passed the barrier of the first read. */
   #writesAtBarrier: number | undefined;
@@ -97,6 +98,10 @@ export class DriverConnection {
 
   get isPinned(): boolean {
     return this.reader.isPinned;
+  }
+
+  get hasFunctions(): boolean {
+    return !this.functions.isEmpty;
   }
 
   get hasUncommittedWrites(): boolean {
@@ -219,16 +224,18 @@ export class DriverConnection {
     const { counters } = this.#direct;
     const { transaction, hasBarrier } = response.state;
     this.reader.state = counters ? { ...response.state, ...counters } : response.state;
-    this.#writesAtBarrier = hasBarrier ? file.writes : undefined;
     if (transaction === "none" || transaction === "written" || transaction === "lost")
       this.reader.unpin();
-    if (transaction === "none" || transaction === "reading" || transaction === "lost") {
-      // Even a failed write, or a read on the leader, may have seen data that this node lacks.
+    // Even a failed write, a read on the leader or a grant may have seen data that this node lacks.
+    if (transaction === "yieldable") file.onWrite(false);
+    else if (transaction !== "locked" && transaction !== "written") {
       file.onWrite(this.#changed === "schema");
       if (this.#changed === "schema") this.#compiled.clear();
       if (transaction !== "lost") this.#changed = "nothing";
       this.#hasLockedSchema = false;
     }
+    this.#writesAtBarrier = hasBarrier ? file.writes : undefined;
+    if (hasBarrier) this.#markedUntilMs = systemClock.monotonicMs() + DRIVER_LIMITS.activityMs;
     return response.value ?? unwrap(response);
   }
 
@@ -238,11 +245,14 @@ export class DriverConnection {
    */
   *#enterSnapshot(): Steps<boolean> {
     const { reader, node } = this;
-    const needsBarrier = !reader.isPinned && this.#writesAtBarrier !== node.file.writes;
-    if (needsBarrier || !node.file.hold()) yield* node.file.enterAtLeader();
+    const nowMs = systemClock.monotonicMs();
+    const isRecent = nowMs < this.#markedUntilMs;
+    // Later, or after a write of this thread, the transaction may have yielded its lock.
+    const hasBarrier = isRecent && this.#writesAtBarrier === node.file.writes;
+    if (!(reader.isPinned || hasBarrier) || !node.file.hold())
+      yield* this.state.transaction === "locked" ? node.file.enterAtLeader() : node.file.enter();
     try {
-      const nowMs = systemClock.monotonicMs();
-      if (reader.isPinned && nowMs < this.#markedUntilMs) return true;
+      if (reader.isPinned && isRecent) return true;
       const index = reader.pin();
       if (index !== undefined) node.markRead(this.#handle, index);
       this.#markedUntilMs = nowMs + DRIVER_LIMITS.activityMs;

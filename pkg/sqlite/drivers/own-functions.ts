@@ -25,6 +25,10 @@ export class OwnFunctions {
     | { readonly version: unknown; readonly read: Callers; readonly write: Callers }
     | undefined;
 
+  get isEmpty(): boolean {
+    return this.#names.size === 0;
+  }
+
   get redefinesBuiltIn(): boolean {
     return this.#redefined.size > 0;
   }

@@ -11,6 +11,8 @@ export interface HandleView {
   readonly isDefensive: boolean;
   /** The local reader has a snapshot of the open transaction. */
   readonly isPinned: boolean;
+  /** The application has defined some, which only the local reader has. */
+  readonly hasFunctions: boolean;
 }
 
 /**
@@ -25,6 +27,7 @@ export interface HandleView {
  * | COMMIT, ROLLBACK    | has only read its snapshot  | `end`      | WG-11: it cannot fail                   |
  * | a local query       | autocommit                  | `file`     |                                         |
  * | a local query       | yieldable, or is pinned     | `snapshot` | no writer is involved                   |
+ * | a local query       | deferred, with functions    | `snapshot` | the node lacks them                     |
  * | any other           | any                         | `node`     | on a writer, a long query is not idle   |
  */
 export function routeOf(plan: Plan, isLocal: boolean, handle: HandleView): Route {
@@ -35,7 +38,8 @@ export function routeOf(plan: Plan, isLocal: boolean, handle: HandleView): Route
   if (handle.isReadOnly && plan.kind === "ddl" && isConditional(plan)) return "check";
   if (plan.endsTransaction && handle.isPinned && transaction !== "locked") return "end";
   if (isLocal && transaction === "none") return "file";
-  const hasSnapshot = transaction === "yieldable" || handle.isPinned;
+  const needsReader = transaction === "reading" && handle.hasFunctions;
+  const hasSnapshot = transaction === "yieldable" || needsReader || handle.isPinned;
   return isLocal && hasSnapshot && !hasWritingCall(plan.sql) ? "snapshot" : "node";
 }
 

@@ -3,6 +3,7 @@
 import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Rejection } from "../errors.js";
+import { SQLITE_LIMITS } from "../limits.js";
 import type { ConnectionState } from "./execution.js";
 import type { TimeZone } from "./time-zone.js";
 
@@ -21,6 +22,8 @@ export type BeginRequest = {
   readonly requestId: string | null;
   /** The caller can run the statements on its own node. From format level 12, the response is a `Grant`. */
   readonly isLocal?: boolean;
+  /** WG-12: a plain BEGIN, which releases the lock on request until it writes. Absent from 0.8.0 and earlier. */
+  readonly isYieldable?: boolean;
 };
 
 /** The lock, without a transaction on any writer. */
@@ -51,6 +54,18 @@ export type StatementRequest = {
   readonly rowsMax?: number;
 };
 
+export type KeepaliveRequest = {
+  readonly kind: "keepalive";
+  readonly id: string;
+  /** The total of a local transaction that has been active since its last keepalive. */
+  readonly statements?: number;
+  /** False once the transaction has written. Only if it is true can the response be `yield`. */
+  readonly isYieldable?: boolean;
+};
+
+/** Whether the transaction or the write can still succeed; `yield` asks the holder for the lock. */
+export type KeepaliveResponse = boolean | "yield";
+
 export type GateRequest =
   | BeginRequest
   | StatementRequest
@@ -58,8 +73,7 @@ export type GateRequest =
   | { readonly kind: "open"; readonly id: string }
   /** The response is the cause, if the gate has already ended it. `isUnused`: no writer has begun it. */
   | { readonly kind: "rollback"; readonly id: string; readonly isUnused?: boolean }
-  /** `statements` is the total of a local transaction that has been active since its last keepalive. */
-  | { readonly kind: "keepalive"; readonly id: string; readonly statements?: number }
+  | KeepaliveRequest
   | { readonly kind: "status" };
 
 /** The response to `status`. A leader that runs 0.5.0 responds with a boolean. */
@@ -105,6 +119,11 @@ export const LOCKED = "locked";
 /** The wait for the lock ends before the call's timeout, so that its outcome is known. */
 export function lockWaitMs(timeoutMs: number): number {
   return timeoutMs - Math.min(500, timeoutMs / 5);
+}
+
+/** WG-12: how long a write waits for a holder that has not written. */
+export function yieldWaitMs(busyMs: number): number {
+  return Math.min(SQLITE_LIMITS.yieldToWriteMs, busyMs / 2);
 }
 
 export function notLeading(): ReplicationError {

@@ -1,5 +1,6 @@
 import { type Awaitable, invariant, isPromiseLike, NO_POSITION } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
+import type { StateReadOptions } from "../../replication/replicator.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type {
@@ -22,6 +23,7 @@ import type { ConnectionState } from "../format/execution.js";
 import { LOCKED, lockWaitMs, lostTransaction } from "../format/gate-protocol.js";
 import { LOCAL_RULES } from "../format/local-rules.js";
 import type { TimeZone } from "../format/time-zone.js";
+import { SQLITE_LIMITS } from "../limits.js";
 import {
   checkLasting,
   classify,
@@ -39,7 +41,7 @@ import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
 import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
 import type { ConnectionDeps } from "./deps.js";
-import { LeaderTransaction } from "./leader-transaction.js";
+import { LeaderTransaction, type Yieldable } from "./leader-transaction.js";
 import { sendLongWrite, whileApplying } from "./long-call.js";
 import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
@@ -75,15 +77,18 @@ interface OpenTransaction {
   snapshot?: ReadSnapshot | undefined;
   /** The last command in the snapshot that the caller reads itself. */
   readIndex?: number;
+  /** The file as it was when the lock was yielded, in case the caller has read it. */
+  atYield?: ReadSnapshot | undefined;
 }
 
 interface BeginOptions {
   readonly mayBeDuplicate?: boolean;
   readonly requestId?: string | undefined;
-  readonly isYieldable?: boolean;
+  readonly yieldable?: Yieldable;
 }
 
 const NO_RESULT: PackedResult = [0, 0];
+const AT_LEADER = { level: "LEADER" } as const;
 const READING: Phase = { name: "reading" };
 
 /** Reads run on this node's file. From its first write on, a transaction has the leader's lock. */
@@ -214,16 +219,16 @@ export class ReplicatedConnection implements ListenerConnection {
     this.leader?.markActive();
   }
 
-  /** Releases the lock of a `yieldable` transaction. It may overlap with a call. */
+  /** WG-12: releases the lock of a `yieldable` transaction. It may overlap with a call. */
   async yieldLock(): Promise<void> {
     const open = this.#open;
     const phase = open?.phase;
     if (open === undefined || phase?.name !== "yieldable") return;
-    // The file can change once the lock is free.
-    const needsSnapshot = open.readIndex !== undefined && open.snapshot === undefined;
-    const snapshot = needsSnapshot ? await this.#pin(false).catch(() => undefined) : undefined;
+    // The caller reports its reads late, and the file can change once the lock is free.
+    const read = { level: "ONE", timeoutMs: SQLITE_LIMITS.yieldSnapshotMs } as const;
+    const snapshot = await this.#pin(false, read).catch(() => undefined);
     if (open.phase !== phase) return snapshot?.release();
-    open.snapshot ??= snapshot;
+    open.atYield = snapshot;
     this.#enter(open, READING);
   }
 
@@ -232,8 +237,8 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   /** A deferred transaction that takes the lock at once, so that its first write finds no conflict. */
-  beginYieldable(): Promise<boolean> {
-    return this.#inOrder(() => this.#begin("immediate", { isYieldable: true }));
+  beginYieldable(yieldable: Yieldable): Promise<boolean> {
+    return this.#inOrder(() => this.#begin("immediate", { yieldable }));
   }
 
   commit(result?: unknown): Promise<Committed> {
@@ -375,15 +380,16 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   async #snapshotOf(open: OpenTransaction): Promise<ReadSnapshot> {
+    if (open.atYield !== undefined && open.atYield.commandIndex === open.readIndex) return open.atYield;
     open.snapshot ??= await this.#pin(open.mode !== "read");
     if ((open.readIndex ?? open.snapshot.commandIndex) === open.snapshot.commandIndex)
       return open.snapshot;
     throw lostTransaction("this node no longer has the data that it has read");
   }
 
-  #pin(mayWrite: boolean, level?: "LEADER"): Promise<ReadSnapshot> {
+  #pin(mayWrite: boolean, read?: StateReadOptions): Promise<ReadSnapshot> {
     const pin = (readers: Readers) => ReadSnapshot.open(readers, mayWrite, () => this.#isClosed);
-    return this.#withReaders(pin, level);
+    return this.#withReaders(pin, read);
   }
 
   async #readDataVersion(): Promise<number> {
@@ -391,16 +397,16 @@ export class ReplicatedConnection implements ListenerConnection {
     const { feed } = this.#deps;
     const { index } =
       open === undefined || this.#writer !== undefined
-        ? await this.#withReaders(async () => feed.position, open && "LEADER")
+        ? await this.#withReaders(async () => feed.position, open && AT_LEADER)
         : (await this.#snapshotOf(open)).position;
     this.#dataVersion ??= new DataVersion(feed, index);
     return this.#dataVersion.read(index);
   }
 
-  /** @param level - replaces the connection's level */
-  #withReaders<T>(use: (readers: Readers) => Promise<T>, level?: "LEADER"): Promise<T> {
+  /** @param given - replaces those options of the connection */
+  #withReaders<T>(use: (readers: Readers) => Promise<T>, given?: StateReadOptions): Promise<T> {
     const { read: own = {} } = this.#options;
-    const read = level === undefined ? own : { ...own, level };
+    const read = given === undefined ? own : { ...own, ...given };
     const mayWait = (): boolean => !this.#isClosed && !read.timeoutMs && !read.signal?.aborted;
     return whileApplying(this.#deps, mayWait, () => this.#deps.withReaders(read, use));
   }
@@ -487,7 +493,7 @@ export class ReplicatedConnection implements ListenerConnection {
 
   /** @returns true if the connection's request id has been applied */
   async #lock(open: OpenTransaction, options: BeginOptions = {}): Promise<boolean> {
-    const { mayBeDuplicate, requestId, isYieldable = false } = options;
+    const { mayBeDuplicate, requestId, yieldable } = options;
     const { phase } = open;
     invariant(phase.name === "reading" || phase.name === "yieldable", "it is locked once");
     const leader = this.leader ?? new LeaderTransaction(this.#deps, this.#writeOptions(requestId));
@@ -497,7 +503,7 @@ export class ReplicatedConnection implements ListenerConnection {
         state: this.#state(),
         waitMs: this.#pragmas.busyMs,
         zone: this.zone,
-        isYieldable,
+        yieldable,
       });
       // Its statements would run, and COMMIT would discard them and report success.
       if (isDuplicate && !mayBeDuplicate) throw fromRejection(KEY_REUSED);
@@ -511,9 +517,8 @@ export class ReplicatedConnection implements ListenerConnection {
       for (const sql of "pragmas" in phase ? phase.pragmas : [])
         await leader.execute("control", sql);
       for (const at of open.savepoints.keys()) await leader.execute("control", `SAVEPOINT s${at}`);
-      open.snapshot?.release();
-      open.snapshot = undefined;
-      open.phase = isYieldable
+      releaseSnapshots(open);
+      open.phase = yieldable
         ? { name: "yieldable", leader, pragmas: [] }
         : { name: "locked", leader, lockIndex: commandIndex };
       return isDuplicate;
@@ -560,7 +565,7 @@ export class ReplicatedConnection implements ListenerConnection {
     // The caller's snapshot is at the lock, and has followed a barrier.
     if (open.readIndex !== undefined) return false;
     if (term !== undefined) return true;
-    open.snapshot = await this.#pin(false, "LEADER");
+    open.snapshot = await this.#pin(false, AT_LEADER);
     return !LOCAL_RULES.isAtLock(open.snapshot, phase.lockIndex);
   }
 
@@ -623,13 +628,22 @@ export class ReplicatedConnection implements ListenerConnection {
 
   /** Rolls back unless the transaction has committed. A running call must be a wait for the lock. */
   end(): void {
-    if (this.#open !== undefined) this.#enter(this.#open, READING);
-    this.#open?.snapshot?.release();
+    if (this.#open !== undefined) {
+      this.#enter(this.#open, READING);
+      releaseSnapshots(this.#open);
+    }
     this.#open = undefined;
     this.#hasFailedCommit = false;
     this.#failedSavepoint = undefined;
     this.#pragmas.toggled.delete("defer_foreign_keys");
   }
+}
+
+function releaseSnapshots(open: OpenTransaction): void {
+  open.snapshot?.release();
+  open.atYield?.release();
+  open.snapshot = undefined;
+  open.atYield = undefined;
 }
 
 function toSqliteError(error: unknown): unknown {

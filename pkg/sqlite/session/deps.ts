@@ -22,6 +22,8 @@ export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly commitTimeoutMs: number;
   /** If set, a write with an unknown outcome is repeated under its request id for this long. */
   readonly resolveMs?: number;
+  /** If set, reads need no leader, and so a plain BEGIN of a driver does not wait for one. */
+  readonly readsWithoutLeader?: boolean;
   /** How long the current batch of entries, or a recent one, has taken; see `ApplyTimer`. */
   applyingMs(): number;
   readonly withReaders: WithReaders;

@@ -14,6 +14,7 @@ import {
   type BeginResponse,
   type GateRequest,
   type Grant,
+  type KeepaliveResponse,
   type LocalBegin,
   lostResponse,
   lostTransaction,
@@ -34,8 +35,15 @@ export interface LockOptions {
   readonly state: ConnectionState;
   readonly waitMs: number;
   readonly zone?: TimeZone | undefined;
-  /** It reads a snapshot, so no writer is involved before the next `begin`. */
-  readonly isYieldable?: boolean;
+  /** Given if it reads a snapshot, so that no writer is involved before the next `begin`. */
+  readonly yieldable?: Yieldable | undefined;
+}
+
+export interface Yieldable {
+  /** It does not wait for a leader. */
+  readonly isOptional: boolean;
+  /** The lock is lost, or another connection has waited long enough for it. */
+  onRequest(): void;
 }
 
 interface Granted {
@@ -71,14 +79,15 @@ export class LeaderTransaction {
   #place: Place = { name: "waiting" };
   #begun: BeginResponse = { commandIndex: 0, isDuplicate: false };
   #leaderId: string | null = null;
+  #yieldable: Yieldable | undefined;
   /** The caller has read since the last keepalive. */
   #hasRead = false;
   #isCancelled = false;
   #cancelKeepalive: Cancel | undefined;
   /** The wait for the lock, or for a local statement, which ends when the lock does. */
   #running: Deferred<unknown> | undefined;
-  /** When the wait for the lock fails, unless the leader has responded to a keepalive. */
-  #silentAtMs = 0;
+  /** When the leader last confirmed the wait for the lock. */
+  #confirmedMs = 0;
 
   constructor(deps: ConnectionDeps, options: CommandOptions) {
     this.#deps = deps;
@@ -103,6 +112,10 @@ export class LeaderTransaction {
    */
   async begin(options: LockOptions): Promise<BeginResponse> {
     const { clock, timers } = this.#deps;
+    // The next keepalive tells the gate that the transaction has written.
+    if (this.#yieldable !== undefined) this.markActive();
+    if (this.#hasOtherLeader()) this.#release();
+    this.#yieldable = options.yieldable;
     await this.#deps.beforeWrite(this.#options);
     const deadlineMs = clock.monotonicMs() + this.#timeoutMs;
     for (;;) {
@@ -111,14 +124,14 @@ export class LeaderTransaction {
       this.#checkTerm();
       try {
         if (this.#id === "" || this.#place.name === "waiting") await this.#lock(options);
-        if (this.#place.name === "granted" && !options.isYieldable) await this.#open(this.#place);
+        if (this.#place.name === "granted" && !options.yieldable) await this.#open(this.#place);
         return this.#begun;
       } catch (error) {
         const isLost = isLoss(error) && this.#place.name !== "waiting" && !this.#isCancelled;
         if (!isLost && !isLeaderError(error)) throw error;
         if (this.#place.name !== "waiting" || (error as ReplicationError).code === "COMMIT_UNKNOWN")
           this.#release();
-        if (clock.monotonicMs() >= deadlineMs) {
+        if (clock.monotonicMs() >= deadlineMs || options.yieldable?.isOptional) {
           const hint = "find the cause: nornicctl explain leader";
           const message = "the transaction did not begin, because no leader responded";
           throw new ReplicationError("NO_LEADER", message, { hint }, { cause: error });
@@ -192,10 +205,10 @@ export class LeaderTransaction {
     const request: BeginRequest = { kind: "begin", ...fields, waitMs, timeoutMs, requestId };
     // WG-5: the wait can exceed `waitMs`. Without a timeout, it lasts while the leader responds.
     const limitMs = Math.max(timeoutMs || SQLITE_LIMITS.statementMsMax, waitMs + RESPONSE_MS);
-    this.#silentAtMs = clock.monotonicMs() + this.#timeoutMs;
+    this.#confirmedMs = clock.monotonicMs();
     this.#running = deferred();
     const response = await this.#request<BeginResponse | Grant>(
-      isLocal ? { ...request, isLocal } : request,
+      isLocal ? { ...request, isLocal, ...(this.#yieldable && { isYieldable: true }) } : request,
       limitMs,
       this.#options,
       this.#running,
@@ -274,6 +287,7 @@ export class LeaderTransaction {
   }
 
   #lose(): void {
+    this.#yieldable?.onRequest();
     if (this.#place.name !== "local") return;
     this.#place = { name: "lost" };
     this.#deps.localWriter.calls.tell("endLocal", [this.#id]);
@@ -315,30 +329,35 @@ export class LeaderTransaction {
   /** @param quietMs - the time since the last keepalive */
   #keepAlive(id: string, quietMs = 0): void {
     const { keepaliveMs, activityMs, silentMs } = SQLITE_LIMITS;
-    const intervalMs = this.#place.name === "local" ? activityMs : keepaliveMs;
+    const isBrief = this.#place.name === "local" || this.#yieldable !== undefined;
+    const intervalMs = isBrief ? activityMs : keepaliveMs;
     this.#cancelKeepalive?.();
     this.#cancelKeepalive = this.#deps.timers.after(intervalMs, async () => {
       if (this.#hasOtherLeader()) this.#lose();
       const activity = this.#takeActivity();
-      if (activity === undefined && quietMs + intervalMs < keepaliveMs)
+      const isYieldable = this.#yieldable !== undefined;
+      if (activity === undefined && !isYieldable && quietMs + intervalMs < keepaliveMs)
         return this.#keepAlive(id, quietMs + intervalMs);
-      const request = { kind: "keepalive", id, ...activity } as const;
-      const isOpen = await this.#request<boolean>(request, silentMs / 3).catch(
+      const request = { kind: "keepalive", id, isYieldable, ...activity } as const;
+      const wasWaiting = this.#place.name === "waiting";
+      const response = await this.#request<KeepaliveResponse>(request, silentMs / 3).catch(
         (error: ReplicationError) =>
           isLeaderError(error) || error.code === "OVERLOADED" ? undefined : false,
       );
       if (this.#id !== id || this.#options.signal?.aborted) return;
-      const isWaiting = this.#place.name === "waiting";
-      if (isWaiting) this.#checkSilence(isOpen === true);
-      if (isWaiting || isOpen !== false) this.#keepAlive(id);
+      if (this.#place.name === "waiting") this.#checkSilence(Boolean(response));
+      else if (response === "yield") this.#yieldable?.onRequest();
+      if (wasWaiting || response !== false) this.#keepAlive(id);
       else this.#lose();
     });
   }
 
   #checkSilence(isConfirmed: boolean): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (isConfirmed) this.#silentAtMs = nowMs + this.#timeoutMs;
-    else if (nowMs >= this.#silentAtMs)
+    const { clock, replicator } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    const isImpatient = this.#yieldable?.isOptional && replicator.leaderId() !== replicator.nodeId();
+    if (isConfirmed) this.#confirmedMs = nowMs;
+    else if (isImpatient || nowMs - this.#confirmedMs >= this.#timeoutMs)
       this.#running?.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader is silent"));
   }
 

@@ -24,7 +24,7 @@ it("instances serialize their transactions, and an explicit LEADER shares no bar
   }
 
   const others = nodes.map(({ sqlite3 }) => new sqlite3.Database(FILE).configure("busyTimeout", 0));
-  handles[0].exec("BEGIN");
+  handles[0].exec("BEGIN IMMEDIATE");
   // A plain BEGIN never fails, and a reader needs no lock.
   expect(counter(handles[1].exec("BEGIN"))).toBe(30);
   expect(() => handles[1].exec(INCREMENT)).toThrow("database is locked");

@@ -138,16 +138,17 @@ it("a transaction that has not written reads on its own node, and logs nothing",
   expect(db.transaction(() => counter.get()).immediate()).toBe(1);
   expect((await increment()).index).toBe(index + 1);
 
-  // The leader takes the lock from the idle transaction. Its snapshot remains, but is now old.
+  // The transaction yields its lock. Its snapshot remains, but is now old.
   expect(db.exec("BEGIN").prepare("SELECT n FROM t").pluck().get()).toBe(2);
   await increment();
   db.exec("COMMIT");
 
-  // Reading counts as activity, so this transaction keeps the lock beyond the idle limit.
-  db.exec("BEGIN");
+  // Reading its own snapshot counts as activity, so this one keeps the lock beyond the idle limit.
+  const own = db.function("same", (v) => v).prepare("SELECT same(n) FROM t").pluck();
+  db.exec("BEGIN IMMEDIATE");
   const waiting = leader.call("execute", "UPDATE t SET n = n * 10", [], { timeoutMs: 60_000 });
   for (let reads = 0; reads < 50; reads += 1) {
-    expect(counter.get()).toBe(3);
+    expect(own.get()).toBe(3);
     if (reads === 10) node.file.recall();
     await sleep(100);
   }

@@ -1,20 +1,9 @@
 import { expect, it } from "vitest";
 import { delay } from "../../../pkg/runtime/index.js";
-import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
-import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import { unwrap } from "../../../pkg/sqlite/remote/protocol.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import { handleOn } from "./driver-handle.js";
+import { SqliteCluster } from "./sqlite-cluster.js";
 
 const INSERT = "INSERT INTO t VALUES (1)";
-
-function handleOn({ connectionDeps }: SqliteMember, busyMs: number) {
-  const options = { isReadOnly: false, mustExist: false, isBlocking: true, hasForeignKeys: true };
-  const lock = new ThreadLock(connectionDeps);
-  const session = new DriverSession(connectionDeps, lock, { ...options, busyMs });
-  return async (script: string) => {
-    for (const sql of script.split(";")) unwrap(await session.execute(sql, []));
-  };
-}
 
 it.for([
   ["raft", "leader", 300],
@@ -35,7 +24,7 @@ it.for([
       }
       return applyBatch(entries);
     };
-    const exec = handleOn(cluster[role], 0);
+    const exec = handleOn(cluster[role], { busyMs: 0 });
     const scripts = [
       `BEGIN IMMEDIATE; ${INSERT}; COMMIT`,
       `BEGIN; ${INSERT}; COMMIT`,
@@ -56,7 +45,7 @@ it.for([
 it("WG-5 a wait for the lock ends soon after its leader has become silent", async () => {
   const cluster = await SqliteCluster.start("raft", "CREATE TABLE t (v)");
   const { leader, follower, time } = cluster;
-  await cluster.run(handleOn(leader, 0)(`BEGIN; ${INSERT}`));
+  await cluster.run(handleOn(leader)(`BEGIN; ${INSERT}`));
   const connection = follower.connect();
   await cluster.run(connection.execute("PRAGMA busy_timeout = 600000"));
   const waiting = connection.execute("BEGIN IMMEDIATE").catch(({ code }) => code);

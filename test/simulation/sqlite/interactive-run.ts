@@ -76,7 +76,8 @@ class Run {
     };
     try {
       await at(point++);
-      await (random.chance(1, 2) ? connection.beginYieldable() : connection.begin("immediate"));
+      const yieldable = { isOptional: false, onRequest: () => void connection.yieldLock() };
+      await (random.chance(1, 2) ? connection.beginYieldable(yieldable) : connection.begin("immediate"));
       const [v] = await execute("SELECT v FROM n");
       const writes = [
         `INSERT INTO journal SELECT count(*), ${id} FROM journal`,

@@ -135,8 +135,8 @@ export class SteppedGate {
     });
   }
 
-  begin(id: string, { waitMs = 100_000, isRemote = true, isLocal = false } = {}): string[] {
-    return this.request("begin", id, { waitMs, timeoutMs: 0, isLocal }, isRemote);
+  begin(id: string, { waitMs = 100_000, isRemote = true, ...flags } = {}): string[] {
+    return this.request("begin", id, { waitMs, timeoutMs: 0, ...flags }, isRemote);
   }
 
   statement(id: string): string[] {

@@ -34,6 +34,7 @@ export class DriverService {
     this.#connectionDeps = {
       ...shared,
       resolveMs: DRIVER_LIMITS.outageTimeouts * shared.commitTimeoutMs,
+      readsWithoutLeader: isLocalLevel(deps.rule) || deps.beforeRead !== undefined,
       async withReaders(options, read) {
         await deps.beforeRead?.();
         return shared.withReaders(options, read);
@@ -97,8 +98,7 @@ export class DriverService {
 
   #publishApplied(): void {
     const { node, status, rule } = this.#deps;
-    if (rule.level === "ONE" || rule.level === "LOCAL_ONE")
-      status?.publishApplied(node.readsLocally);
+    if (isLocalLevel(rule)) status?.publishApplied(node.readsLocally);
   }
 
   async #awaitSetup(): Promise<void> {
@@ -121,4 +121,8 @@ export class DriverService {
     let cancel = timers.after(DRIVER_LIMITS.setupWarningMs, warn);
     await started.then(() => node.ready()).finally(() => cancel());
   }
+}
+
+function isLocalLevel({ level }: ReadRule): boolean {
+  return level === "ONE" || level === "LOCAL_ONE";
 }

@@ -33,6 +33,8 @@ export class DriverSession implements LockHolder {
   #idleSinceMs: number | undefined;
   /** See `SessionState.hasBarrier`. */
   #hasBarrier = false;
+  /** Defined during a plain BEGIN. `cancelled`: a write has asked for the lock. */
+  #begin: "waiting" | "cancelled" | undefined;
 
   constructor(
     deps: ConnectionDeps,
@@ -105,11 +107,17 @@ export class DriverSession implements LockHolder {
     this.#releaseIfUnused();
   }
 
-  async yieldLock(idleMs: number): Promise<void> {
-    const sinceMs = this.#idleSinceMs ?? Number.POSITIVE_INFINITY;
-    if (this.#deps.clock.monotonicMs() - sinceMs < idleMs) return;
-    await this.#connection.yieldLock();
+  async yieldLock(idleMs: number): Promise<boolean> {
+    const connection = this.#connection;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isReader = this.#begin !== undefined || connection.phase === "yieldable";
+    if (!isReader || nowMs - (this.#idleSinceMs ?? nowMs) < idleMs) return isReader;
+    if (this.#begin !== undefined) {
+      this.#begin = "cancelled";
+      if (connection.phase === "waiting") connection.leader?.end();
+    } else await connection.yieldLock();
     if (this.#idleSinceMs !== undefined) this.#releaseIfUnused();
+    return true;
   }
 
   async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
@@ -177,16 +185,28 @@ export class DriverSession implements LockHolder {
 
   async #beginWithLock(): Promise<ConnectionResult> {
     const connection = this.#connection;
+    const { readsWithoutLeader: isOptional = false, replicator } = this.#deps;
+    if (isOptional && replicator.leaderId() === null) return connection.execute("BEGIN");
+    const yieldable = { isOptional, onRequest: () => void this.yieldLock(0) };
+    const mayWait = (): boolean => !isOptional && this.#begin === "waiting";
+    this.#begin = "waiting";
     await this.#lock.acquire(this, 0, false);
     try {
       const barrier = this.#passEarlyBarrier();
-      await acrossOutage(this.#deps, () => connection.beginYieldable());
-      this.#hasBarrier = (await barrier) && connection.leader?.hasCaughtUp === true;
+      await acrossOutage(this.#deps, () => connection.beginYieldable(yieldable), mayWait);
+      const hasBarrier = await barrier;
+      // At such a level, the first read would not wait for the writes that precede the lock.
+      if (isOptional && !connection.leader?.hasCaughtUp)
+        await this.#passBarrier(this.#deps.commitTimeoutMs);
+      if (this.#begin !== "waiting") await connection.yieldLock();
+      this.#hasBarrier = hasBarrier && connection.leader?.hasCaughtUp === true;
       return NO_RESULT;
     } catch {
       // A plain BEGIN cannot fail in SQLite, and libraries do not recover if it does. The first
       // statement that needs the lock or the cluster reports the cause.
-      return connection.execute("BEGIN");
+      return await connection.execute("BEGIN");
+    } finally {
+      this.#begin = undefined;
     }
   }
 
@@ -195,10 +215,13 @@ export class DriverSession implements LockHolder {
    * round trip by requesting both at once. @returns false if the first read needs its own barrier
    */
   #passEarlyBarrier(): Promise<boolean> | false {
-    const { replicator, withReaders } = this.#deps;
+    const { replicator } = this.#deps;
     if (!this.#options.isBlocking || replicator.leaderId() === replicator.nodeId()) return false;
-    const options = { level: "LEADER", timeoutMs: DRIVER_LIMITS.earlyBarrierMs } as const;
-    return withReaders(options, async () => true).catch(() => false);
+    return this.#passBarrier(DRIVER_LIMITS.earlyBarrierMs);
+  }
+
+  #passBarrier(timeoutMs: number): Promise<boolean> {
+    return this.#deps.withReaders({ level: "LEADER", timeoutMs }, async () => true).catch(() => false);
   }
 
   /** A failed commit ends the transaction, also after errors with which SQLite keeps it open. */

@@ -1,11 +1,15 @@
 import { deferred } from "../../../base/index.js";
 import type { RuntimeDeps } from "../../../runtime/index.js";
 import { SqliteError } from "../../errors.js";
+import { yieldWaitMs } from "../../format/gate-protocol.js";
 import { DRIVER_LIMITS } from "../limits.js";
 
 export interface LockHolder {
-  /** Releases the lock if SQLite would not have taken it, and the holder has been idle for so long. */
-  yieldLock(idleMs: number): Promise<void> | undefined;
+  /**
+   * Releases the lock if SQLite would not have taken it, and the holder has been idle for so long.
+   * @returns false if SQLite would have taken it
+   */
+  yieldLock(idleMs: number): Promise<boolean>;
 }
 
 /**
@@ -36,14 +40,15 @@ export class ThreadLock {
       return;
     }
     const { clock, timers } = this.#deps;
-    const deadlineMs = clock.monotonicMs() + busyMs;
+    const startMs = clock.monotonicMs();
     const waiter = { next, wake: (): void => {} };
     this.#waiters.add(waiter);
     while (this.#waiters.has(waiter)) {
-      const isLate = clock.monotonicMs() >= deadlineMs;
-      await this.#holder?.yieldLock(isBlocking || isLate ? 0 : DRIVER_LIMITS.yieldAfterMs);
+      const waitedMs = clock.monotonicMs() - startMs;
+      const isDue = isBlocking || waitedMs >= yieldWaitMs(busyMs);
+      const isReader = await this.#holder?.yieldLock(isDue ? 0 : DRIVER_LIMITS.yieldAfterMs);
       if (!this.#waiters.has(waiter)) return;
-      if (isLate) {
+      if (waitedMs >= busyMs && !isReader) {
         this.#waiters.delete(waiter);
         throw new SqliteError("SQLITE_BUSY", "database is locked");
       }

@@ -219,6 +219,67 @@ describe("the wait for the lock", () => {
   });
 });
 
+describe("a holder that has not written", () => {
+  function reading() {
+    const gate = new SteppedGate();
+    gate.begin("tx", { isLocal: true, isYieldable: true });
+    const poll = (ms: number, fields: object = { isYieldable: true }) => {
+      gate.nowMs += ms;
+      gate.request("keepalive", "tx", fields);
+      expect(gate.after(0, "lock")).toEqual([]);
+      return gate.lastResponse;
+    };
+    return { gate, poll };
+  }
+
+  it.each([
+    ["a write", 1_000, (gate) => gate.admit("a")],
+    ["an impatient write", 150, (gate) => gate.admit(command("a", { waitMs: 300 }))],
+    ["BEGIN IMMEDIATE", 1_000, (gate) => gate.begin("a")],
+    ["an impatient BEGIN IMMEDIATE", 150, (gate) => gate.begin("a", { waitMs: 300 })],
+    ["a plain BEGIN", 4_000, (gate) => gate.begin("a", { isYieldable: true })],
+  ])("WG-12 is asked to yield to %s after %i ms", (_, ms, wait) => {
+    const { gate, poll } = reading();
+    expect(poll(30_000)).toBe(true);
+    wait(gate);
+    expect([poll(ms - 1), poll(1)]).toEqual([true, "yield"]);
+    // A caller's poll for its statement knows only booleans.
+    expect(poll(0, {})).toBe(true);
+  });
+
+  it("WG-12 is not asked for a periodic marker, or for the wait behind its predecessor", () => {
+    const gate = locked();
+    gate.begin("reader", { isLocal: true, isYieldable: true });
+    gate.begin("writer");
+    gate.nowMs += 2_000;
+    gate.request("rollback", "tx");
+    gate.admit(marker());
+    gate.nowMs += 999;
+    expect(gate.request("keepalive", "reader", { isYieldable: true })).toEqual(["reader: true"]);
+  });
+
+  it("WG-12 makes no write fail until it has written", () => {
+    const { gate, poll } = reading();
+    gate.admit(command("a", { waitMs: 0, keepalive: "a" }));
+    gate.begin("b", { waitMs: 0 });
+    expect(poll(10_000)).toBe("yield");
+    gate.request("keepalive", "tx", { isYieldable: false, statements: 1 });
+    expect(gate.after(50, "lock")).toEqual(["b: OVERLOADED", "a: OVERLOADED"]);
+  });
+
+  it("lets a plain BEGIN give up at its busy timeout", () => {
+    const { gate } = reading();
+    gate.begin("a", { waitMs: 1_000, isYieldable: true });
+    expect(gate.after(1_000, "lock")).toEqual(["a: OVERLOADED"]);
+  });
+
+  it("loses the lock if its node is silent", () => {
+    const { gate } = reading();
+    gate.admit(command("a", { waitMs: 0, keepalive: "a" }));
+    expect(gate.after(silentMs, "lock")).toEqual(["discard", "execute a"]);
+  });
+});
+
 describe("a keepalive", () => {
   it("confirms a waiter, but not an unknown id", () => {
     const gate = locked();

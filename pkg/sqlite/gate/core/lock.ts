@@ -11,6 +11,7 @@ import {
   lostTransaction,
   notLeading,
   type StatementRequest,
+  yieldWaitMs,
 } from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 import { isCommand, isLogApplied, refuse } from "./groups.js";
@@ -27,6 +28,7 @@ export function grant(step: GateStep): void {
   const isLocal = step.allowsLocal && request.isLocal === true;
   state.holder = {
     isLocal,
+    isYieldable: request.isYieldable === true,
     grantedMs: nowMs,
     activeMs: nowMs,
     statements: 0,
@@ -98,6 +100,21 @@ export function passesLock({ write, transaction }: Queued, holder: Holder): bool
   return marker?.action !== "compare" || marker.id.endsWith(FULL_SUFFIX);
 }
 
+/**
+ * WG-12: whether a holder that has not written should release the lock. Only its node knows if it
+ * has, so the gate asks, and does not take the lock. Transactions that read and then write must
+ * queue, so a plain BEGIN waits longer than a write.
+ */
+export function mustYield({ state, nowMs }: GateStep, { grantedMs }: Holder): boolean {
+  const hasWaited = (arrivedMs: number, limitMs: number): boolean =>
+    nowMs - Math.max(arrivedMs, grantedMs) >= limitMs;
+  const isWaiterDue = ({ arrivedMs, request }: Waiter): boolean =>
+    hasWaited(arrivedMs, request.isYieldable ? SQLITE_LIMITS.yieldToReaderMs : yieldWaitMs(request.waitMs));
+  const isWriteDue = (one: Queued): boolean =>
+    isCommand(one) && hasWaited(one.arrivedMs, yieldWaitMs(one.deadlineMs - one.arrivedMs));
+  return state.queue.some(isWriteDue) || [...state.waiters.values()].some(isWaiterDue);
+}
+
 /** Takes the lock from an idle holder, and then ends the waits that have timed out. */
 export function expire(step: GateStep): void {
   const { state, nowMs } = step;
@@ -115,8 +132,10 @@ export function expire(step: GateStep): void {
       return;
     }
   }
-  const isBlocked = isWriting(step);
+  const isTaken = isWriting(step);
   for (const waiter of state.waiters.values()) {
+    // WG-12: a plain BEGIN gives up without an error, but a write must outlast a reader.
+    const isBlocked = holder?.isYieldable ? waiter.request.isYieldable === true : isTaken;
     if (isBlocked) waiter.blockedMs += nowMs - waiter.checkedMs;
     waiter.checkedMs = nowMs;
     const refusal = refusalOf(step, waiter, isBlocked);
@@ -125,7 +144,7 @@ export function expire(step: GateStep): void {
     refuseWaiter(step, waiter, refusal);
   }
   const isLate = (one: Queued): boolean =>
-    holder !== undefined && !one.transaction && deadlineOf(one, holder) <= nowMs;
+    holder !== undefined && !one.transaction && deadlineOf(step, one, holder) <= nowMs;
   const writes = state.queue.filter(isLate);
   totals.timeouts += writes.filter(isCommand).length;
   if (writes.length === 0) return;
@@ -145,7 +164,7 @@ function isWriting({ state, runningStatement }: GateStep): boolean {
  * @returns undefined while it may wait
  */
 function refusalOf(
-  { nowMs, view, options }: GateStep,
+  { state, nowMs, view, options }: GateStep,
   { request, arrivedMs, blockedMs }: Waiter,
   isBlocked: boolean,
 ): Error | undefined {
@@ -154,15 +173,19 @@ function refusalOf(
   const callMs = Math.max(waitMs, lockWaitMs(timeoutMs || options.commitTimeoutMs));
   if (nowMs - arrivedMs < callMs) return undefined;
   if (timeoutMs === 0) return isBlocked || view.state === "ready" ? undefined : notLeading();
-  if (isBlocked) return lockedError();
+  if (isBlocked || state.holder !== undefined) return lockedError();
   const message =
     "the transaction did not begin, because the leader is still applying its log: retry, or raise timeoutMs";
   return new ReplicationError("OVERLOADED", message);
 }
 
 /** WG-5: a caller without a timeout waits behind other statements, so only this holder's time counts. */
-function deadlineOf({ deadlineMs, arrivedMs, keepalive }: Queued, { grantedMs }: Holder): number {
-  return keepalive === undefined ? deadlineMs : deadlineMs + Math.max(0, grantedMs - arrivedMs);
+function deadlineOf({ options }: GateStep, write: Queued, holder: Holder): number {
+  const { deadlineMs, arrivedMs, keepalive, timeoutMs = options.commitTimeoutMs } = write;
+  if (keepalive === undefined)
+    return holder.isYieldable ? Math.max(deadlineMs, arrivedMs + lockWaitMs(timeoutMs)) : deadlineMs;
+  if (holder.isYieldable) return Number.POSITIVE_INFINITY;
+  return deadlineMs + Math.max(0, holder.grantedMs - arrivedMs);
 }
 
 /**
@@ -177,10 +200,11 @@ function expiryOf({ nowMs, options }: GateStep, holder: Holder): string | undefi
   if (isContended && nowMs - heardMs >= silentMs)
     return `its node was silent for ${silentMs / 1_000} s while another write waited`;
   const defaultWaitMs = lockWaitMs(options.commitTimeoutMs);
-  const limitMs = isContended ? Math.min(contendedIdleMs, lockWaitMs(defaultWaitMs)) : idleMs;
+  const isAwaited = isContended && !holder.isYieldable;
+  const limitMs = isAwaited ? Math.min(contendedIdleMs, lockWaitMs(defaultWaitMs)) : idleMs;
   const allowedMs = Math.max(limitMs, request.timeoutMs);
   if (nowMs - activeMs < allowedMs) return undefined;
-  return `it was idle for ${allowedMs / 1_000} s${isContended ? " while another write waited" : ""}`;
+  return `it was idle for ${allowedMs / 1_000} s${isAwaited ? " while another write waited" : ""}`;
 }
 
 export function lockStatus({ state, nowMs }: GateStep): LockStatus {

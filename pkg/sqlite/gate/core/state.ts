@@ -66,6 +66,8 @@ export interface Holder extends Waiter {
   readonly grantedMs: number;
   /** It has a `Grant`, and has not asked the gate to begin its transaction. */
   isLocal: boolean;
+  /** A plain BEGIN that is not known to have written. */
+  isYieldable: boolean;
   /** When its last statement ended. */
   activeMs: number;
   statements: number;
