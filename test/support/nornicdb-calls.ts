@@ -1,4 +1,8 @@
-import type { CallOptions, PeerConnection, PeerPayload } from "../../pkg/replication/ports/index.js";
+import type {
+  CallOptions,
+  PeerConnection,
+  PeerPayload,
+} from "../../pkg/replication/ports/index.js";
 import { TransportError } from "../../pkg/replication/ports/index.js";
 import { MessageType, messageName } from "../../pkg/transport/codec/codes.js";
 import type {

@@ -172,6 +172,18 @@ export class DriverConnection {
     }
   }
 
+  /** Learns what a call has done whose response was not processed. */
+  *resynchronize(): Steps<void> {
+    const response = yield* call("settle", this.#handle);
+    const { transaction } = response.state;
+    // The statement may have changed the schema, and a failure in the pipe belongs to no later one.
+    this.#changed = "schema";
+    this.#compiled.clear();
+    this.#direct.forgetFailure();
+    this.#accept(response);
+    if (transaction === "yieldable" || transaction === "locked") this.#changed = "nothing";
+  }
+
   *close(): Steps<void> {
     dropped.unregister(this);
     this.reader.close();

@@ -66,6 +66,13 @@ export class NodeChannel {
     return this.#pipes.get("writer");
   }
 
+  /** A pipe may hold an unread response. The node reads the old pipe while it creates the new one. */
+  replacePipes(): void {
+    const targets = [...this.#pipes.keys()];
+    this.onDisconnected();
+    for (const target of targets) this.#open(target);
+  }
+
   onDisconnected(): void {
     this.#close("writer");
     this.#close("sessions");
@@ -85,7 +92,8 @@ export class NodeChannel {
   }
 
   #close(target: PipeTarget): void {
-    this.#pipes.get(target)?.close();
+    const pipe = this.#pipes.get(target);
     this.#pipes.delete(target);
+    pipe?.close();
   }
 }

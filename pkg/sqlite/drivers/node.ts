@@ -4,6 +4,7 @@ import { NodeChannel, type NodeChannelDeps } from "./node-channel.js";
 import type { PipeClient } from "./pipe/pipe-client.js";
 import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.js";
 import { ReplicaFile, type ReplicaFileDeps } from "./replica-file.js";
+import { isInsideCall } from "./termination.js";
 
 /**
  * Returns the node that replicates a file; undefined for a file of the real driver.
@@ -30,6 +31,7 @@ export class DriverNode {
     this.channel = new NodeChannel(deps);
     deps.client.onRecall = (isDisconnected) => {
       if (isDisconnected) this.channel.onDisconnected();
+      if (this.file.isHeld && !isInsideCall()) this.file.abandonReads();
       this.file.recall(isDisconnected);
     };
   }
@@ -49,10 +51,20 @@ export class DriverNode {
   }
 
   async run<T>(steps: Steps<T>): Promise<T> {
+    this.recover();
     let step = steps.next();
     while (!step.done)
       step = resume(steps, step.value, await this.channel.send(...this.#next(step.value)));
     return step.value;
+  }
+
+  /** Releases what a terminated call has left. Call before a call of the application begins. */
+  recover(): void {
+    const { file } = this;
+    if (!(file.isHeld || file.isBlocking) || isInsideCall()) return;
+    if (file.isHeld) file.abandonReads();
+    if (file.isBlocking) this.channel.replacePipes();
+    file.isBlocking = false;
   }
 
   /** The node needs this only if the transaction does not end with `endRead` before the next call. */
@@ -62,8 +74,8 @@ export class DriverNode {
   }
 
   endRead(handle: number): void {
-    if (this.#unmarked?.[0] === handle) this.#unmarked = undefined;
     this.channel.tell("endRead", [handle]);
+    if (this.#unmarked?.[0] === handle) this.#unmarked = undefined;
   }
 
   #next(next: DriverCall): DriverCall {

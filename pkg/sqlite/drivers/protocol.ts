@@ -99,6 +99,8 @@ export interface DriverCalls {
   /** Ends a transaction that has only read its client's snapshot, which cannot fail. */
   endRead(handle: number): void;
   describe(handle: number, sql: string): Promise<SessionResponse>;
+  /** Reports the state once the handle's last call has ended. */
+  settle(handle: number): Promise<SessionResponse>;
   close(handle: number): Promise<void>;
   barrier(needsMemory: boolean, level?: "LEADER"): Promise<DriverPass>;
   /** Replaces that pipe of the client's thread. @returns its name, if the node can create one */

@@ -80,14 +80,17 @@ export class LocalReads {
 
   /** Permits reads of the current file until `leave`. @returns false without a permit */
   hold(): boolean {
-    if (this.#depth === 0) {
-      const permit = this.#view?.acquire();
-      if (permit === undefined) return false;
-      if (permit !== this.#permit) this.#closeConnections();
-      this.#permit = permit;
-      this.#isReading[0] = 1;
-    }
+    // The count encloses the use of the permit, so that it shows any read that was terminated.
     this.#depth += 1;
+    if (this.#depth > 1) return true;
+    const permit = this.#view?.acquire();
+    if (permit === undefined) {
+      this.#depth = 0;
+      return false;
+    }
+    if (permit !== this.#permit) this.#closeConnections();
+    this.#permit = permit;
+    this.#isReading[0] = 1;
     return true;
   }
 
@@ -98,11 +101,19 @@ export class LocalReads {
 
   leave(): void {
     invariant(this.#depth > 0, "only a held file is left");
+    if (this.#depth === 1) {
+      this.#isReading[0] = 0;
+      if (!this.isRecalled) this.#view?.release(this.#permit);
+    }
     this.#depth -= 1;
-    if (this.#depth > 0) return;
+    if (this.#depth === 0 && this.isRecalled) this.recall();
+  }
+
+  /** Ends the reads that will never `leave`. */
+  abandonReads(): void {
     this.#isReading[0] = 0;
-    if (this.#pending === "nothing") this.#view?.release(this.#permit);
-    else this.recall();
+    this.#depth = 0;
+    this.recall();
   }
 
   /**

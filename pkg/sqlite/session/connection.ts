@@ -380,7 +380,8 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   async #snapshotOf(open: OpenTransaction): Promise<ReadSnapshot> {
-    if (open.atYield !== undefined && open.atYield.commandIndex === open.readIndex) return open.atYield;
+    if (open.atYield !== undefined && open.atYield.commandIndex === open.readIndex)
+      return open.atYield;
     open.snapshot ??= await this.#pin(open.mode !== "read");
     if ((open.readIndex ?? open.snapshot.commandIndex) === open.snapshot.commandIndex)
       return open.snapshot;

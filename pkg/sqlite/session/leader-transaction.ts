@@ -355,7 +355,8 @@ export class LeaderTransaction {
   #checkSilence(isConfirmed: boolean): void {
     const { clock, replicator } = this.#deps;
     const nowMs = clock.monotonicMs();
-    const isImpatient = this.#yieldable?.isOptional && replicator.leaderId() !== replicator.nodeId();
+    const isImpatient =
+      this.#yieldable?.isOptional && replicator.leaderId() !== replicator.nodeId();
     if (isConfirmed) this.#confirmedMs = nowMs;
     else if (isImpatient || nowMs - this.#confirmedMs >= this.#timeoutMs)
       this.#running?.reject(new ReplicationError("COMMIT_UNKNOWN", "the leader is silent"));

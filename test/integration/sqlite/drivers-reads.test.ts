@@ -144,7 +144,10 @@ it("a transaction that has not written reads on its own node, and logs nothing",
   db.exec("COMMIT");
 
   // Reading its own snapshot counts as activity, so this one keeps the lock beyond the idle limit.
-  const own = db.function("same", (v) => v).prepare("SELECT same(n) FROM t").pluck();
+  const own = db
+    .function("same", (v) => v)
+    .prepare("SELECT same(n) FROM t")
+    .pluck();
   db.exec("BEGIN IMMEDIATE");
   const waiting = leader.call("execute", "UPDATE t SET n = n * 10", [], { timeoutMs: 60_000 });
   for (let reads = 0; reads < 50; reads += 1) {

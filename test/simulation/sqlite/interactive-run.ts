@@ -77,7 +77,9 @@ class Run {
     try {
       await at(point++);
       const yieldable = { isOptional: false, onRequest: () => void connection.yieldLock() };
-      await (random.chance(1, 2) ? connection.beginYieldable(yieldable) : connection.begin("immediate"));
+      await (random.chance(1, 2)
+        ? connection.beginYieldable(yieldable)
+        : connection.begin("immediate"));
       const [v] = await execute("SELECT v FROM n");
       const writes = [
         `INSERT INTO journal SELECT count(*), ${id} FROM journal`,

@@ -7,6 +7,7 @@ import { failureOf } from "../errors.js";
 import type { Plan } from "../plan.js";
 import type { Steps } from "../protocol.js";
 import { expandedSql } from "../scratch.js";
+import { isInsideCall, runCall } from "../termination.js";
 import type { ErrorClass, Original } from "./original.js";
 
 /** The state that a database shares with its statements and iterators. */
@@ -29,7 +30,13 @@ export class Handle {
     return !this.connection.isDefensive;
   }
 
+  get isInTransaction(): boolean {
+    this.#recover();
+    return this.connection.isInTransaction;
+  }
+
   checkNotBusy(allowsIterators = true): void {
+    this.#recover();
     if (this.isBusy || (!allowsIterators && this.iterators.size > 0))
       throw new TypeError("This database connection is busy executing a query");
   }
@@ -43,7 +50,7 @@ export class Handle {
   exclusively<T>(work: () => T): T {
     this.isBusy = true;
     try {
-      return work();
+      return runCall(work);
     } catch (error) {
       throw toDriverError(error, this.original.errorClass);
     } finally {
@@ -63,6 +70,14 @@ export class Handle {
   /** An iterator keeps its snapshot, in which later reads would miss this handle's writes. */
   bufferIterators(): void {
     for (const iterator of this.iterators) iterator.buffer();
+  }
+
+  /** Cleans up after a call that was terminated; see `isInsideCall`. */
+  #recover(): void {
+    this.connection.node.recover();
+    if (!this.isBusy || isInsideCall()) return;
+    if (this.isOpen) this.block(this.connection.resynchronize());
+    else this.isBusy = false;
   }
 }
 

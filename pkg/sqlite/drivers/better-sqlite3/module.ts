@@ -87,7 +87,7 @@ function open(
   const getters = {
     name: () => name,
     open: () => handle.isOpen,
-    inTransaction: () => connection.isInTransaction,
+    inTransaction: () => handle.isInTransaction,
     readonly: () => isReadOnly,
     memory: () => false,
   };

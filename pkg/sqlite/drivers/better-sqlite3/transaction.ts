@@ -17,10 +17,9 @@ export function transactionOf(
   run: (sql: string) => void,
   body: Body,
 ): Body {
-  const { connection } = handle;
   const wrap = (begin: string): Body =>
     function sqliteTransaction(...args) {
-      const isNested = connection.isInTransaction;
+      const isNested = handle.isInTransaction;
       run(isNested ? `SAVEPOINT ${SAVEPOINT}` : begin);
       try {
         const result = Reflect.apply(body, this, args);
@@ -30,7 +29,7 @@ export function transactionOf(
         return result;
       } catch (error) {
         const undo = isNested ? [`ROLLBACK TO ${SAVEPOINT}`, `RELEASE ${SAVEPOINT}`] : ["ROLLBACK"];
-        if (connection.isInTransaction) for (const sql of undo) run(sql);
+        if (handle.isInTransaction) for (const sql of undo) run(sql);
         throw error;
       }
     };

@@ -100,7 +100,8 @@ export class DriverLink {
 
   async #callResumably(...[method, args]: DriverCall): Promise<Response> {
     const id = args[0] as number;
-    if (method === "execute" || method === "describe") return this.#callSession(method, args);
+    if (method === "execute" || method === "describe" || method === "settle")
+      return this.#callSession(method, args);
     if (NOT_REPEATED.includes(method)) {
       if (method === "close") this.#handles.delete(id);
       if (method === "endRead") endTransaction(this.#handles.get(id));

@@ -82,6 +82,10 @@ export class DirectStatements {
     return result;
   }
 
+  forgetFailure(): void {
+    this.#progress &&= { counters: this.#progress.counters };
+  }
+
   /** Call for each statement that goes to the session. */
   takeProgress(): DirectProgress | undefined {
     const progress = this.#progress;

@@ -75,6 +75,10 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     return this.#session(handle).describe(sql);
   }
 
+  settle(handle: number): Promise<SessionResponse> {
+    return this.#session(handle).settle();
+  }
+
   async close(handle: number): Promise<void> {
     await this.#sessions.get(handle)?.close();
     this.#sessions.delete(handle);

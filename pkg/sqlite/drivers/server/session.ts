@@ -1,3 +1,4 @@
+import { deferred } from "../../../base/index.js";
 import { isDiskRefusal } from "../../../replication/driver/disk-conditions.js";
 import type { ConnectionOptions, ConnectionResult } from "../../api/connection.js";
 import { fromRejection, sqliteCodeOf } from "../../errors.js";
@@ -29,6 +30,7 @@ export class DriverSession implements LockHolder {
   readonly #lock: ThreadLock;
   readonly #options: HandleOptions;
   readonly #connection: ReplicatedConnection;
+  #lastCall: Promise<void> | undefined;
   /** Undefined during a call. */
   #idleSinceMs: number | undefined;
   /** See `SessionState.hasBarrier`. */
@@ -102,6 +104,11 @@ export class DriverSession implements LockHolder {
     return this.#respond(() => this.#connection.describeOnLeader(sql));
   }
 
+  async settle(): Promise<SessionResponse> {
+    await this.#lastCall;
+    return this.#respond(async () => NO_RESULT);
+  }
+
   async close(): Promise<void> {
     await this.#connection.close();
     this.#releaseIfUnused();
@@ -121,6 +128,8 @@ export class DriverSession implements LockHolder {
   }
 
   async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
+    const ended = deferred();
+    this.#lastCall = ended.promise;
     this.#idleSinceMs = undefined;
     this.#hasBarrier = false;
     try {
@@ -130,6 +139,7 @@ export class DriverSession implements LockHolder {
     } finally {
       this.#idleSinceMs = this.#deps.clock.monotonicMs();
       this.#releaseIfUnused();
+      ended.resolve();
     }
   }
 
@@ -221,7 +231,9 @@ export class DriverSession implements LockHolder {
   }
 
   #passBarrier(timeoutMs: number): Promise<boolean> {
-    return this.#deps.withReaders({ level: "LEADER", timeoutMs }, async () => true).catch(() => false);
+    return this.#deps
+      .withReaders({ level: "LEADER", timeoutMs }, async () => true)
+      .catch(() => false);
   }
 
   /** A failed commit ends the transaction, also after errors with which SQLite keeps it open. */

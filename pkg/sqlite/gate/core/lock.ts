@@ -109,7 +109,10 @@ export function mustYield({ state, nowMs }: GateStep, { grantedMs }: Holder): bo
   const hasWaited = (arrivedMs: number, limitMs: number): boolean =>
     nowMs - Math.max(arrivedMs, grantedMs) >= limitMs;
   const isWaiterDue = ({ arrivedMs, request }: Waiter): boolean =>
-    hasWaited(arrivedMs, request.isYieldable ? SQLITE_LIMITS.yieldToReaderMs : yieldWaitMs(request.waitMs));
+    hasWaited(
+      arrivedMs,
+      request.isYieldable ? SQLITE_LIMITS.yieldToReaderMs : yieldWaitMs(request.waitMs),
+    );
   const isWriteDue = (one: Queued): boolean =>
     isCommand(one) && hasWaited(one.arrivedMs, yieldWaitMs(one.deadlineMs - one.arrivedMs));
   return state.queue.some(isWriteDue) || [...state.waiters.values()].some(isWaiterDue);
@@ -183,7 +186,9 @@ function refusalOf(
 function deadlineOf({ options }: GateStep, write: Queued, holder: Holder): number {
   const { deadlineMs, arrivedMs, keepalive, timeoutMs = options.commitTimeoutMs } = write;
   if (keepalive === undefined)
-    return holder.isYieldable ? Math.max(deadlineMs, arrivedMs + lockWaitMs(timeoutMs)) : deadlineMs;
+    return holder.isYieldable
+      ? Math.max(deadlineMs, arrivedMs + lockWaitMs(timeoutMs))
+      : deadlineMs;
   if (holder.isYieldable) return Number.POSITIVE_INFINITY;
   return deadlineMs + Math.max(0, holder.grantedMs - arrivedMs);
 }
