@@ -18,6 +18,7 @@ it.each([
   ["SELECT 1", "reading", { isPinned: true }, "snapshot"],
   ["SELECT 1", "reading", {}, "node"],
   ["SELECT 1", "reading", { hasFunctions: true }, "snapshot"],
+  ["SELECT 1", "reading", { isReadOnly: true }, "snapshot"],
   ["SELECT 1", "locked", {}, "node"],
   ["SELECT optimize(f) FROM f", "yieldable", {}, "node"],
   ["PRAGMA data_version", "yieldable", { isPinned: true }, "node"],

@@ -28,6 +28,8 @@ export interface HandleView {
  * | a local query       | autocommit                  | `file`     |                                         |
  * | a local query       | yieldable, or is pinned     | `snapshot` | no writer is involved                   |
  * | a local query       | deferred, with functions    | `snapshot` | the node lacks them                     |
+ * | a local query       | deferred, and read-only     | `snapshot` | a long one would block the node         |
+ * | any other           | deferred                    | `node`     | its first write repeats the reads       |
  * | any other           | any                         | `node`     | on a writer, a long query is not idle   |
  */
 export function routeOf(plan: Plan, isLocal: boolean, handle: HandleView): Route {
@@ -38,7 +40,7 @@ export function routeOf(plan: Plan, isLocal: boolean, handle: HandleView): Route
   if (handle.isReadOnly && plan.kind === "ddl" && isConditional(plan)) return "check";
   if (plan.endsTransaction && handle.isPinned && transaction !== "locked") return "end";
   if (isLocal && transaction === "none") return "file";
-  const needsReader = transaction === "reading" && handle.hasFunctions;
+  const needsReader = transaction === "reading" && (handle.hasFunctions || handle.isReadOnly);
   const hasSnapshot = transaction === "yieldable" || needsReader || handle.isPinned;
   return isLocal && hasSnapshot && !hasWritingCall(plan.sql) ? "snapshot" : "node";
 }
