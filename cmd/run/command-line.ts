@@ -1,31 +1,39 @@
 import { parseArgs } from "node:util";
 import { parseDurationMs } from "../../pkg/base/duration.js";
+import { portOf } from "../../pkg/runtime/node/listening-port.js";
+import type { SupervisorSettings } from "../../pkg/supervisor/core/state.js";
 
 export const HELP = `usage: nornic-replication run [options] -- COMMAND…
 
 Starts this machine's member of a replicated SQLite database, and then runs COMMAND, whose
 better-sqlite3 or sqlite3 opens that database in place of NORNICDB_SQLITE_FILE. A command that
-fails is restarted. The member's settings are the usual NORNICDB_ variables.
+fails or hangs is restarted. The member's settings are the usual NORNICDB_ variables.
 
-  --instances one|all      run COMMAND only on the leader (default), or on every member
-  --stop-timeout DURATION  how long COMMAND may take to stop, before SIGKILL (default: 10s)
-  --once                   run COMMAND once through this machine's running member, and exit
-                           with its status; for migrations and scripts
+  --instances one|all       run COMMAND only on the leader (default), or on every member
+  --health-path PATH        COMMAND serves only while GET PATH on PORT succeeds
+  --start-timeout DURATION  restart a server that has not begun to serve (default: 10m; or off)
+  --hang-timeout DURATION   restart a server that has ceased to serve (default: 60s; or off)
+  --stop-timeout DURATION   how long COMMAND may take to stop, before SIGKILL (default: 10s)
+  --once                    run COMMAND once through this machine's running member, and exit
+                            with its status; for migrations and scripts
 
   NORNICDB_SQLITE_FILE=./app.db nornic-replication run -- node app.js
 `;
 
 const OPTIONS = {
   instances: { type: "string" },
+  "health-path": { type: "string" },
+  "start-timeout": { type: "string" },
+  "hang-timeout": { type: "string" },
   "stop-timeout": { type: "string" },
   once: { type: "boolean" },
   help: { type: "boolean", short: "h" },
 } as const;
 
-export interface RunOptions {
+export interface RunOptions extends SupervisorSettings {
   readonly command: readonly string[];
   readonly instances: "one" | "all";
-  readonly stopTimeoutMs: number;
+  readonly healthPath: string | undefined;
   readonly isOnce: boolean;
 }
 
@@ -53,5 +61,36 @@ export function parseRunOptions(args: readonly string[]): RunOptions | undefined
   const stopTimeoutMs = parseDurationMs(timeout);
   if (stopTimeoutMs === undefined)
     throw new Error(`--stop-timeout: expected a duration such as 30s; got ${timeout}`);
-  return { command, instances, stopTimeoutMs, isOnce };
+  return { command, instances, stopTimeoutMs, isOnce, ...servingOptions(values, isOnce) };
+}
+
+type ServingFlag = "health-path" | "start-timeout" | "hang-timeout";
+
+function servingOptions(
+  values: Partial<Record<ServingFlag, string>>,
+  isOnce: boolean,
+): Pick<RunOptions, "port" | "healthPath" | "startTimeoutMs" | "hangTimeoutMs"> {
+  const port = portOf(process.env.PORT);
+  for (const flag of ["health-path", "start-timeout", "hang-timeout"] as const) {
+    if (values[flag] === undefined) continue;
+    if (isOnce) throw new Error(`--${flag}: --once does not watch its command`);
+    if (port === undefined && flag !== "hang-timeout" && values[flag] !== "off")
+      throw new Error(`--${flag}: set the variable PORT to the port on which the command listens`);
+  }
+  const healthPath = values["health-path"];
+  if (healthPath !== undefined && !/^\/[!-~]*$/.test(healthPath))
+    throw new Error(`--health-path: expected a path such as /healthz; got ${healthPath}`);
+  const limitOf = (flag: ServingFlag): number | undefined => {
+    const text = values[flag];
+    if (text === undefined) return undefined;
+    const ms = text === "off" ? Number.POSITIVE_INFINITY : parseDurationMs(text);
+    if (!ms) throw new Error(`--${flag}: expected a duration such as 90s, or off; got ${text}`);
+    return ms;
+  };
+  return {
+    port,
+    healthPath,
+    startTimeoutMs: limitOf("start-timeout"),
+    hangTimeoutMs: limitOf("hang-timeout"),
+  };
 }

@@ -1,55 +1,116 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { once } from "../../pkg/base/index.js";
-import { isListening } from "../../pkg/runtime/node/listening-port.js";
+import type { Logger } from "../../pkg/runtime/index.js";
+import { PortWatch } from "../../pkg/runtime/node/listening-port.js";
 import type { ProcessGroup } from "../../pkg/runtime/node/process-group.js";
-import type { Exit } from "../../pkg/supervisor/core/state.js";
-import type { Instance } from "../../pkg/supervisor/supervisor.js";
+import { hasInEnvironment, listProcesses } from "../../pkg/runtime/node/processes.js";
+import type { Exit, Observation } from "../../pkg/supervisor/core/state.js";
+import type { Instance } from "../../pkg/supervisor/instance.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
+import type { RunOptions } from "./command-line.js";
+import { HealthCheck } from "./health-check.js";
+import type { InstanceFacts } from "./instance-facts.js";
 import { describeExit, startCommand } from "./start-command.js";
 
-/** A check costs milliseconds of CPU time, so the interval grows with the age of the instance. */
-const PORT_POLL = { minMs: 100, maxMs: 2_000, shareOfAge: 1 / 20 };
+/** An instance that has not opened the replicated file by then gets a warning. */
+const OPEN_WAIT_MS = 30_000;
+
+export interface InstanceDeps {
+  readonly options: RunOptions;
+  readonly clients: HostedNode["clients"];
+  readonly logger: Logger;
+  readonly facts: InstanceFacts;
+  defect(): Observation["defect"];
+}
 
 /** One start of the command: its processes, and their launch on the node. */
 export class CommandInstance implements Instance {
   readonly exited: Promise<Exit>;
   readonly gone: Promise<void>;
   readonly fence: () => Promise<void>;
-  readonly blockedMs: () => number;
-  pendingCause: string | undefined;
+  /** As of the last observation; see `InstanceFacts.unreplicatedWrites`. */
+  unreplicatedWrites: string | undefined;
+  readonly #deps: InstanceDeps;
+  readonly #launch: ReturnType<HostedNode["clients"]["launch"]>;
   readonly #processes: ProcessGroup;
-  #hasExited = false;
+  readonly #portWatch: PortWatch | undefined;
+  readonly #check: HealthCheck | undefined;
+  readonly #startMs = performance.now();
+  #hasWarned = false;
 
-  constructor({ clients }: HostedNode, command: readonly string[], term: number | undefined) {
-    const launch = clients.launch(term === undefined ? undefined : { term });
-    this.#processes = startCommand(command, launch.env);
-    this.exited = this.#processes.exited.then((exit) => {
-      this.#hasExited = true;
-      return { isSuccess: "code" in exit && exit.code === 0, text: describeExit(exit) };
-    });
+  constructor(deps: InstanceDeps, term: number | undefined) {
+    const { options, clients, facts } = deps;
+    const { command, port, healthPath } = options;
+    this.#deps = deps;
+    this.#launch = clients.launch(term === undefined ? undefined : { term });
+    this.#processes = startCommand(command, { ...this.#launch.env, ...facts.env });
+    this.exited = this.#processes.exited.then((exit) => ({
+      isSuccess: "code" in exit && exit.code === 0,
+      text: describeExit(exit),
+      hasListened: facts.has(port === undefined ? "listened" : "port"),
+    }));
     this.gone = this.#processes.gone;
-    this.fence = once(() => launch.end());
-    this.blockedMs = () =>
-      Math.max(0, ...clients.list().map((one) => (one.launch === launch ? one.blockedMs : 0)));
-    // Some frameworks also accept the path of a socket in PORT.
-    const port = Number(process.env.PORT);
-    if (Number.isInteger(port) && port > 0 && port < 2 ** 16) void this.#watchPort(port);
+    this.fence = once(() => this.#launch.end());
+    if (port === undefined) return;
+    this.#portWatch = new PortWatch(port, () => this.#pids());
+    if (healthPath !== undefined) this.#check = new HealthCheck(port, healthPath);
   }
 
   signal(signal: NodeJS.Signals): void {
     this.#processes.signal(signal);
   }
 
-  async #watchPort(port: number): Promise<void> {
-    const cause = `the application does not accept connections on PORT (${port})`;
-    this.pendingCause = cause;
-    const { minMs, maxMs, shareOfAge } = PORT_POLL;
-    const startMs = performance.now();
-    while (!this.#hasExited) {
-      const isOpen = await isListening(port);
-      this.pendingCause = isOpen ? undefined : cause;
-      const ageMs = performance.now() - startMs;
-      await sleep(isOpen ? maxMs : Math.min(minMs + ageMs * shareOfAge, maxMs));
+  async observe(): Promise<Observation> {
+    const { facts, defect } = this.#deps;
+    const found = await this.#portWatch?.find();
+    const isOwn = this.#portWatch
+      ? found !== undefined && (found.isOwn ?? facts.has("port"))
+      : facts.has("listened");
+    const checkFailure = found && isOwn ? await this.#check?.poll(found.host) : undefined;
+    const isUp = isOwn || this.#portWatch === undefined;
+    this.#judgeFiles(isUp && performance.now() - this.#startMs >= OPEN_WAIT_MS, false);
+    const listener = isOwn ? "own" : found?.isOwn === false ? "other" : "none";
+    // The path comes last, because an application writes it before it listens.
+    return { listener, checkFailure, ...this.#eventLoop(), defect: defect() };
+  }
+
+  settle(): Promise<void> {
+    this.#judgeFiles(true, true);
+    this.unreplicatedWrites = undefined;
+    return this.fence();
+  }
+
+  /** A process manager starts the server in a session of its own, but passes the variables on. */
+  #pids(): number[] | undefined {
+    const variables = Object.entries(this.#launch.env).map((pair) => pair.join("="));
+    const inherits = (pid: number): boolean => variables.every((one) => hasInEnvironment(pid, one));
+    const all = listProcesses()?.map(({ pid }) => pid);
+    return all && [...new Set([...(this.#processes.pids() ?? []), ...all.filter(inherits)])];
+  }
+
+  /** A job beside the server may compute for as long as it likes, and its writes excuse no hang. */
+  #eventLoop(): Pick<Observation, "blockedMs" | "isWaiting"> {
+    const all = this.#deps.clients.list().filter(({ launch }) => launch === this.#launch);
+    const servers = all.filter(({ isListening }) => isListening);
+    const judged = servers.length > 0 ? servers : all;
+    const blockedMs = Math.max(0, ...judged.map((one) => one.blockedMs));
+    const slowest = judged.filter((one) => one.blockedMs === blockedMs);
+    return { blockedMs, isWaiting: slowest.some(({ usesDatabase }) => usesDatabase) };
+  }
+
+  #judgeFiles(isOpenDue: boolean, isEnded: boolean): void {
+    const { facts, logger, defect } = this.#deps;
+    const writes = facts.unreplicatedWrites();
+    if (writes !== undefined && this.unreplicatedWrites === undefined) {
+      const text = `Nothing is replicated: ${writes}. Set NORNICDB_SQLITE_FILE to the application's path`;
+      logger.log("error", "application_unreplicated", text);
     }
+    this.unreplicatedWrites = writes;
+    if (!isOpenDue || this.#hasWarned || writes !== undefined) return;
+    // The supervisor logs a defect while the instance runs.
+    const cause = defect()?.cause;
+    const ofEnded = isEnded ? `Nothing is replicated: ${cause}` : undefined;
+    const text = cause === undefined ? facts.suspicion(isEnded) : ofEnded;
+    this.#hasWarned = text !== undefined;
+    if (text !== undefined) logger.log("warn", "application_unreplicated", text);
   }
 }

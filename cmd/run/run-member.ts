@@ -12,7 +12,7 @@ import {
 } from "../../pkg/wiring/sqlite/node/application-node.js";
 import { EXIT } from "../exit-codes.js";
 import type { RunOptions } from "./command-line.js";
-import { CommandInstance } from "./instance.js";
+import { CommandLauncher } from "./launcher.js";
 import { handleSignals } from "./signals.js";
 
 /** As in `nornicd`. */
@@ -32,30 +32,33 @@ const PLAIN_LOGGER: Logger = {
  * @throws Error if the node cannot start
  */
 export async function runMember(
-  { command, instances, stopTimeoutMs }: RunOptions,
+  options: RunOptions,
   settings: ReturnType<typeof applicationSettings>,
 ): Promise<number> {
+  const { instances } = options;
   const { config, isLogLevelSet } = settings;
   const logger = isLogLevelSet ? settings.logger : PLAIN_LOGGER;
   if (instances === "one") checkSinglePrimary(config);
-  let instance: CommandInstance | undefined;
+  let launcher: CommandLauncher | undefined;
   let supervisor: Supervisor | undefined;
   // Until the node exists, it has nothing to hand over, and may be waiting for its directory's lock.
   handleSignals({
     stop: (signal) => (supervisor ? supervisor.stop(signal) : process.exit(EXIT.ok)),
     kill: () => supervisor?.kill(),
-    forward: (signal) => instance?.signal(signal),
+    forward: (signal) => launcher?.instance?.signal(signal),
   });
   const hosted = await hostApplicationNode(settings, { isSupervised: true });
+  const hasTables = async (): Promise<boolean> => (await progressOf(hosted.node)) > 0;
+  launcher = new CommandLauncher({ hosted, settings, options, logger, hasTables });
   const started = new Supervisor({
     node: hosted.node,
     instances,
-    stopTimeoutMs,
+    settings: options,
+    launcher,
     logger,
     clock: systemClock,
     timers: systemTimers,
     hasAutomaticFailover: config.mode !== "ha_standby" || config.ha.autoFailover,
-    start: (term) => (instance = new CommandInstance(hosted, command, term)),
   });
   supervisor = started;
   hosted.importListeners.add(() => started.onImported());

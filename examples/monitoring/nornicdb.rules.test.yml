@@ -121,6 +121,8 @@ tests:
         values: "0x15 1x5"
       - series: 'nornicdb_history_conflicts{job="nornicdb",instance="n2"}'
         values: "1x20"
+      - series: 'nornicdb_application_serving{job="nornicdb",instance="n2"}'
+        values: "0x20"
       - series: 'nornicdb_repair_blocked{job="nornicdb",instance="n2"}'
         values: "1x20"
       - series: 'nornicdb_backup_warnings{job="nornicdb",instance="n2"}'
@@ -139,6 +141,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="NornicNodeDown"}', value: 1}
           - {labels: '{alertname="NornicNoWriter"}', value: 1}
+          - {labels: '{alertname="NornicApplicationDown"}', value: 1}
           - {labels: '{alertname="NornicNotReady"}', value: 1}
           - {labels: '{alertname="NornicUnknownOutcomes"}', value: 1}
           - {labels: '{alertname="NornicSlowWrites"}', value: 1}

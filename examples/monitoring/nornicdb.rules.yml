@@ -21,6 +21,17 @@ groups:
         annotations:
           summary: "No node of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} accepts writes"
           action: "Run nornicctl status for the cause. Reads may still work."
+      - alert: NornicApplicationDown
+        expr: |
+          max by (job, cluster_id) (
+            nornicdb_application_serving
+            * on (job, instance) group_left (cluster_id) nornicdb_node_info
+          ) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The application of {{ $labels.cluster_id }} serves on no member"
+          action: "Run nornicctl status on any member for the cause."
       - alert: NornicNotReady
         expr: nornicdb_ready == 0
         for: 1m

@@ -1,6 +1,7 @@
 import type { JsonValue, Position } from "../base/index.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import type { ApplicationStatus } from "../replication/client/application-status.js";
+import type { ClusterApplication } from "../replication/client/cluster-application.js";
 import type { Health, ReplicatorEvent } from "../replication/index.js";
 import type { ConflictEvent } from "../replication/ports/conflict-events.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
@@ -87,6 +88,8 @@ export interface AdminService {
   health(): Promise<Health>;
   /** Undefined unless the node hosts an unmodified application. */
   application(): ApplicationStatus | undefined;
+  /** Asks every member. Undefined unless one of them runs an application under `run`. */
+  clusterApplication(): Promise<ClusterApplication | undefined>;
   /** Whether the members that the node's read level needs are available. */
   canRead(health: Health): Promise<boolean>;
   /**

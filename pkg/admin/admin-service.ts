@@ -3,6 +3,10 @@ import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
 import { sendAdminCommand } from "../replication/admin/send.js";
 import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.js";
+import {
+  type ClusterApplication,
+  clusterApplicationOf,
+} from "../replication/client/cluster-application.js";
 import type { ReplicatorClient } from "../replication/client/replicator-client.js";
 import { withProblems } from "../replication/health/verdict.js";
 import {
@@ -143,6 +147,10 @@ export class NodeAdminService implements AdminService {
     return applicationOf(this.#deps.replicator);
   }
 
+  clusterApplication(): Promise<ClusterApplication | undefined> {
+    return clusterApplicationOf(this.#deps.replicator);
+  }
+
   async canRead(health: Health): Promise<boolean> {
     return this.#deps.canRead?.(health) ?? true;
   }
@@ -173,6 +181,7 @@ export class NodeAdminService implements AdminService {
     const examination = await examine(CHECK_NAMES, sources);
     const checks = resultsOf(CHECK_NAMES, examination.problems);
     this.#gauges.set(examination, checks);
+    this.#gauges.setApplication(this.application());
     const isStorageHealthy = checks.every(({ name, ok }) => ok || name !== "storage");
     if (isStorageHealthy) await this.refreshStorageMetrics();
   }

@@ -1,43 +1,64 @@
 /** What the supervisor adds to its node's health report. */
 
 import type { ApplicationStatus } from "../replication/client/application-status.js";
+import type { ClusterApplication } from "../replication/client/cluster-application.js";
 import { problem } from "../replication/health/catalogue.js";
 import type { HealthProblem } from "../replication/health/problem.js";
-import type { SupervisorOptions, SupervisorState } from "./core/state.js";
+import { notServing } from "./core/serving.js";
+import type { Progress, SupervisorOptions, SupervisorState } from "./core/state.js";
+import { isEnding } from "./core/step.js";
 
-export interface InstanceHealth {
-  /** Why the instance cannot serve requests; undefined if it can. */
-  readonly pendingCause: string | undefined;
-  blockedMs(): number;
-}
-
-export function statusOf(
-  state: SupervisorState,
-  instance: InstanceHealth | undefined,
-): ApplicationStatus {
-  const { phase, mandate, isStopping, failures } = state;
-  if (mandate === undefined || isStopping || instance === undefined) return { state: "idle" };
+export function statusOf(state: SupervisorState, options: SupervisorOptions): ApplicationStatus {
+  const { phase, mandate, isStopping, move } = state;
+  if (mandate === undefined || (isStopping && !isEnding(state))) return { state: "idle" };
+  if (isStopping) return { state: "stopping", cause: "the member is stopping" };
+  if (move !== undefined) return { state: "stopping", cause: "the leadership is about to move" };
+  if (phase.name === "running") return statusOfRunning(state, options, phase.progress);
   const cause =
-    phase.name === "running" ? instance.pendingCause : "the previous instance is still stopping";
-  if (cause === undefined) return { state: "running", blockedMs: instance.blockedMs() };
-  return failures > 0 ? { state: "failed", cause: failureOf(state) } : { state: "starting", cause };
+    phase.name === "preparing" ? "it has not started" : "the previous instance is still stopping";
+  return beforeService(state, cause);
 }
 
+function statusOfRunning(
+  state: SupervisorState,
+  options: SupervisorOptions,
+  { seen, hasServed }: Progress,
+): ApplicationStatus {
+  if (seen === undefined) return beforeService(state, "it has not started");
+  const reason = notServing(seen, options);
+  if (reason === undefined) return { state: "serving" };
+  const { kind, cause } = reason;
+  // A liveness probe must not end a migration or a bulk load.
+  if (kind === "blocked" && !seen.isWaiting) return { state: "blocked", cause };
+  if (hasServed || kind === "path")
+    return { state: "not_serving", cause, isWaiting: seen.isWaiting && kind !== "path" };
+  return beforeService(state, cause, seen.listener === "other" ? `; ${cause}` : "");
+}
+
+function beforeService(state: SupervisorState, cause: string, more = ""): ApplicationStatus {
+  return state.failures > 0
+    ? { state: "failed", cause: `${failureOf(state)}${more}` }
+    : { state: "starting", cause };
+}
+
+/** @param cluster - as of the last survey */
 export function problemsOf(
   state: SupervisorState,
-  { limits }: SupervisorOptions,
-  status: ApplicationStatus,
+  options: SupervisorOptions,
+  cluster: ClusterApplication | undefined,
 ): HealthProblem[] {
-  const { failures, leaderWithoutCommand: subject } = state;
+  const { failures, hasFailedToStart, leaderWithoutCommand: subject } = state;
+  const status = statusOf(state, options);
   const problems: HealthProblem[] = [];
   if (subject !== undefined) {
     const cause = `the application does not run, because the leader ${subject} has no command`;
     problems.push(problem("application_unassigned", cause, { subject }));
-  }
+  } else if (status.state === "idle" && cluster?.isServing === false)
+    problems.push(problem("application_down", `the application ${cluster.summary}`));
   // Until the command has been stable here, a failover to this member may not restore service.
-  if (failures >= limits.failuresMax && status.state !== "failed")
+  if ((failures >= options.limits.failuresMax || hasFailedToStart) && status.state !== "failed")
     problems.push(problem("application_unstable", failureOf(state)));
-  else if (failures > 0 && status.state === "running") {
+  else if (failures > 0 && status.state === "serving") {
     const remedy = { text: "see the error that it printed" };
     const cause = `${failureOf(state)}, and was restarted`;
     problems.push(problem("application_unstable", cause, { severity: "warning", remedy }));

@@ -1,44 +1,53 @@
 import { deferred, invariant } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
+import { reportApplication } from "../replication/client/application-status.js";
 import {
-  type ApplicationStatus,
-  reportApplication,
-} from "../replication/client/application-status.js";
+  type ApplicationReport,
+  type ClusterApplication,
+  expectSupervisors,
+  type MemberApplication,
+  REPORT_TIMEOUT_MS,
+  SUPERVISOR_TOPIC,
+  type SupervisorResponse,
+  summarize,
+  toMemberApplication,
+} from "../replication/client/cluster-application.js";
 import type { AnyReplicator } from "../replication/client/index.js";
-import { reportStateProblems } from "../replication/client/state-problems.js";
-import type { Cancel, RuntimeDeps } from "../runtime/index.js";
+import {
+  MOVE_POLL_MS,
+  MOVE_TOPIC,
+  type MoveRequest,
+  type MoveResponse,
+} from "../replication/client/planned-move.js";
+import {
+  applicationProblemsOf,
+  pathDefectIn,
+  reportStateProblems,
+} from "../replication/client/state-problems.js";
+import { type Cancel, delay, type RuntimeDeps } from "../runtime/index.js";
 import type { Leadership } from "../state-machine/leader-tasks.js";
 import { SUPERVISOR_RULES } from "./core/rules.js";
 import {
   deadlineOf,
-  type Exit,
   initialState,
   type Mandate,
   type NodeView,
+  type Progress,
   type Report,
   type StopSignal,
   type SupervisorEffect,
   type SupervisorInput,
   type SupervisorOptions,
+  type SupervisorSettings,
+  type SupervisorState,
 } from "./core/state.js";
-import { stepSupervisor } from "./core/step.js";
+import { isEnding, stepSupervisor } from "./core/step.js";
 import { reportOf } from "./core/takeover.js";
+import type { Instance, Launcher } from "./instance.js";
 import { SUPERVISOR_LIMITS } from "./limits.js";
-import { type InstanceHealth, problemsOf, statusOf } from "./status.js";
-
-/** A peer format, like the fields of `Report`. */
-const TOPIC = "supervisor report";
-
-/** One start of the application's command. None of its promises rejects. */
-export interface Instance extends InstanceHealth {
-  /** Resolves when the first process has exited. */
-  readonly exited: Promise<Exit>;
-  /** Resolves after `exited`, when no process is left. */
-  readonly gone: Promise<void>;
-  signal(signal: StopSignal | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
-  /** Closes its sessions, and resolves when its writes have settled. Idempotent. */
-  fence(): Promise<void>;
-}
+import { wouldMove } from "./move-check.js";
+import { ServiceLog } from "./service-log.js";
+import { problemsOf, statusOf } from "./status.js";
 
 export interface SupervisorDeps extends RuntimeDeps {
   readonly node: {
@@ -46,36 +55,41 @@ export interface SupervisorDeps extends RuntimeDeps {
     whileLeader(task: (leadership: Leadership) => unknown): unknown;
   };
   readonly instances: "one" | "all";
-  readonly stopTimeoutMs: number;
+  readonly settings: SupervisorSettings;
   /** False if the settings leave every change of the primary to an operator. */
   readonly hasAutomaticFailover: boolean;
-  /** @param term - restricts the instance's writes to this node's leadership in that term */
-  start(term: number | undefined): Instance;
+  readonly launcher: Launcher;
 }
 
 /** Runs the supervisor's core on a node. It responds to other members from its construction on. */
 export class Supervisor {
   readonly #deps: SupervisorDeps;
   readonly #options: SupervisorOptions;
-  readonly #state = initialState();
+  readonly #state: SupervisorState;
   readonly #stopped = deferred();
   #instance: Instance | undefined;
+  #preparation: AbortController | undefined;
+  /** As of the last survey. */
+  #others: readonly MemberApplication[] = [];
+  /** Wakes the requests for a move. */
+  #ended = deferred();
   #isStarted = false;
   #cancelTimeout: Cancel | undefined;
   #cancelSurvey: Cancel | undefined;
 
   constructor(deps: SupervisorDeps) {
     const { replicator } = deps.node;
-    const { stopTimeoutMs } = deps;
     this.#deps = deps;
-    this.#options = { stopTimeoutMs, limits: SUPERVISOR_LIMITS, rules: SUPERVISOR_RULES };
-    const status = (): ApplicationStatus => statusOf(this.#state, this.#instance);
-    reportApplication(replicator, status);
-    reportStateProblems(replicator, () => problemsOf(this.#state, this.#options, status()));
-    replicator.memberCalls.serve(TOPIC, async (): Promise<Report> => {
+    this.#options = { ...deps.settings, limits: SUPERVISOR_LIMITS, rules: SUPERVISOR_RULES };
+    this.#state = initialState(deps.launcher.hasListened);
+    expectSupervisors(replicator);
+    reportApplication(replicator, () => statusOf(this.#state, this.#options));
+    reportStateProblems(replicator, () => problemsOf(this.#state, this.#options, this.#cluster()));
+    replicator.memberCalls.serve(SUPERVISOR_TOPIC, async (): Promise<SupervisorResponse> => {
       const view = await this.#view();
-      return reportOf(this.#reading(), view);
+      return { ...reportOf(this.#reading(), view), application: this.#application() };
     });
+    replicator.memberCalls.serve(MOVE_TOPIC, (request: MoveRequest) => this.#onMove(request));
   }
 
   /** Resolves when the instance has ended after `stop`, or after the command has succeeded. */
@@ -88,6 +102,7 @@ export class Supervisor {
     const { node, instances } = this.#deps;
     if (this.#state.isStopping) return;
     this.#isStarted = true;
+    if (node.replicator.mode() !== "standalone") this.#scheduleSurvey();
     if (instances === "all") {
       this.#input({ kind: "granted", mandate: { term: undefined } });
       return;
@@ -106,7 +121,6 @@ export class Supervisor {
       signal.addEventListener("abort", onAbort);
       this.#input({ kind: "granted", mandate: { term } });
     });
-    if (replicator.mode() !== "standalone") this.#scheduleSurvey();
   }
 
   /** Ends the instance, which can use the database until it exits. The caller then closes the node. */
@@ -133,6 +147,7 @@ export class Supervisor {
 
   #input(input: SupervisorInput): void {
     const wasRunning = this.#state.phase.name === "running";
+    const wasEnding = isEnding(this.#state);
     const step = { ...this.#reading(), effects: [] };
     stepSupervisor(step, input);
     const deadlineMs = deadlineOf(this.#state);
@@ -148,13 +163,27 @@ export class Supervisor {
     } else if (wasRunning && isRunning && input.kind === "granted") {
       const text = "The application was suspended until this node had renewed its lease";
       this.#deps.logger.log("warn", "application_resumed", text);
+    } else if (wasRunning && !isRunning && input.kind === "move") {
+      const text = "The application stops, because the leadership is about to move";
+      this.#deps.logger.log("info", "application_moving", text);
+    }
+    if (wasEnding && !isEnding(this.#state)) {
+      this.#ended.resolve();
+      this.#ended = deferred();
     }
     for (const effect of step.effects) this.#perform(effect);
   }
 
   #perform(effect: SupervisorEffect): void {
-    const { logger } = this.#deps;
+    const { logger, launcher } = this.#deps;
     switch (effect.kind) {
+      case "prepare":
+        this.#preparation = new AbortController();
+        this.#finish("prepared", launcher.prepare(effect.mandate.term, this.#preparation.signal));
+        break;
+      case "cancel preparation":
+        this.#preparation?.abort();
+        break;
       case "start":
         this.#startInstance(effect.mandate);
         break;
@@ -170,18 +199,24 @@ export class Supervisor {
         this.#current().signal("SIGCONT");
         break;
       case "fence":
-        void this.#current().fence();
+        this.#current().fence();
         break;
       case "settle":
-        void this.#current()
-          .fence()
-          .then(() => this.#input({ kind: "settled" }));
+        this.#finish("settled", this.#current().settle());
         break;
       case "failed": {
-        const text = `The application's command ${effect.exit.text}, and restarts in ${effect.restartMs / 1_000} s`;
+        const text = `The application's command ${effect.text}, and restarts in ${effect.restartMs / 1_000} s`;
         logger.log("error", "application_failed", text);
         break;
       }
+      case "succeeded": {
+        const text = "The application's command exited with code 0, so this member stops";
+        logger.log("warn", "application_exited", text);
+        break;
+      }
+      case "remember server":
+        launcher.rememberServer();
+        break;
       case "take over":
         void this.#takeOver(effect.from, effect.hasCommand);
         break;
@@ -192,6 +227,18 @@ export class Supervisor {
     }
   }
 
+  #finish(kind: "prepared" | "settled", work: Promise<void>): void {
+    void work
+      .then(() => undefined, messageOf)
+      .then((failure) => {
+        if (kind === "settled" && failure !== undefined) {
+          const text = `The application has ended, but ${failure}`;
+          this.#deps.logger.log("error", "application_unsettled", text);
+        }
+        this.#input({ kind, failure });
+      });
+  }
+
   #current(): Instance {
     invariant(this.#instance !== undefined, "an instance starts before it is stopped");
     return this.#instance;
@@ -199,8 +246,11 @@ export class Supervisor {
 
   #startInstance({ term }: Mandate): void {
     this.#deps.logger.log("info", "application_started", "The application starts", { term });
-    const instance = this.#deps.start(term);
+    const instance = this.#deps.launcher.start(term);
+    const { phase } = this.#state;
+    invariant(phase.name === "running", "an instance starts in that phase");
     this.#instance = instance;
+    void this.#watch(instance, phase.progress);
     void instance.exited.then(async (exit) => {
       this.#input({ kind: "exited", exit });
       await instance.gone;
@@ -208,20 +258,80 @@ export class Supervisor {
     });
   }
 
+  async #watch(instance: Instance, progress: Progress): Promise<void> {
+    const { node, timers, logger } = this.#deps;
+    const { intervalMsMin, intervalMsMax, shareOfAge } = this.#options.limits.observation;
+    const log = new ServiceLog(logger, this.#options);
+    const isRunning = (): boolean =>
+      this.#instance === instance && this.#state.phase.name === "running";
+    while (isRunning()) {
+      const health = await node.replicator.health().catch(() => undefined);
+      const seen = await instance.observe();
+      if (!isRunning()) return;
+      const isWaiting = seen.isWaiting || health?.state !== "ready";
+      this.#input({ kind: "observed", observation: { ...seen, isWaiting } });
+      if (isRunning()) log.update(progress);
+      const ms = progress.hasServed ? intervalMsMax : intervalMsMin + progress.ageMs * shareOfAge;
+      await delay(timers, Math.min(ms, intervalMsMax));
+    }
+  }
+
+  async #onMove(request: MoveRequest): Promise<MoveResponse> {
+    const { node, timers, instances } = this.#deps;
+    if (request.hasFailed) this.#input({ kind: "move failed" });
+    if (request.hasFailed || instances === "all") return { isEnding: false };
+    if (this.#state.move === undefined) {
+      const target = this.#others.find(({ id }) => id === request.target);
+      const defect = pathDefectIn(target?.report?.problems);
+      if (defect) return { isEnding: false, refusal: `on ${request.target}, ${defect.cause}` };
+      if (!wouldMove(request, await node.replicator.health())) return { isEnding: false };
+    }
+    this.#input({ kind: "move" });
+    if (this.#state.move !== undefined && isEnding(this.#state))
+      await Promise.race([this.#ended.promise, delay(timers, MOVE_POLL_MS)]);
+    const { move } = this.#state;
+    return { isEnding: move !== undefined && isEnding(this.#state), refusal: move?.failure };
+  }
+
+  #application(): ApplicationReport {
+    const { node, instances } = this.#deps;
+    return {
+      status: statusOf(this.#state, this.#options),
+      instances,
+      stopTimeoutMs: this.#options.stopTimeoutMs,
+      failures: this.#state.failures,
+      problems: applicationProblemsOf(node.replicator),
+    };
+  }
+
+  /** Without a leader, or on the leader itself, this node's own problems have the cause. */
+  #cluster(): ClusterApplication | undefined {
+    const { replicator } = this.#deps.node;
+    const leaderId = replicator.leaderId();
+    return leaderId === null ? undefined : summarize(this.#others, leaderId);
+  }
+
   #scheduleSurvey(): void {
     if (this.#state.isStopping) return;
     this.#cancelSurvey = this.#deps.timers.after(this.#options.limits.surveyMs, async () => {
       // Only a node that has stopped or failed rejects, and its owner then stops the supervisor.
-      if (this.#state.mandate === undefined) await this.#survey().catch(() => {});
+      await this.#survey().catch(() => {});
       this.#scheduleSurvey();
     });
   }
 
   async #survey(): Promise<void> {
     const { memberCalls } = this.#deps.node.replicator;
-    const { surveyTimeoutMs } = this.#options.limits;
     const reports = new Map<string, Report | undefined>();
-    for (const response of await memberCalls.call<Report>(null, TOPIC, {}, surveyTimeoutMs)) {
+    type Response = Report & SupervisorResponse;
+    const responses = await memberCalls.call<Response>(
+      null,
+      SUPERVISOR_TOPIC,
+      {},
+      REPORT_TIMEOUT_MS,
+    );
+    this.#others = responses.map(toMemberApplication);
+    for (const response of responses) {
       if ("value" in response) reports.set(response.node, response.value);
       else if (response.failure === "unsupported") reports.set(response.node, undefined);
     }
@@ -231,10 +341,10 @@ export class Supervisor {
   async #view(): Promise<NodeView> {
     const { node, hasAutomaticFailover } = this.#deps;
     const health = await node.replicator.health();
-    const { nodeId, term, leaderId, healthy, role } = health;
+    const { nodeId, term, leaderId, healthy, role, problems } = health;
     const isAutomatic = hasAutomaticFailover && typeof health.failoverPausedUntilMs !== "number";
     const isVoter = role === "follower" || role === "standby";
-    const mayLead = this.#isStarted && isAutomatic && isVoter && healthy;
+    const mayLead = this.#isStarted && isAutomatic && isVoter && healthy && !pathDefectIn(problems);
     return { nodeId, term, leaderId, mayLead };
   }
 

@@ -1,8 +1,12 @@
+import { once } from "node:events";
+import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { nodeEnvironment, type Topology } from "../../cmd/testing/launcher/index.js";
+import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
+import { SERVER, Server, servingFirst } from "../harness/served.js";
 import { checkLedger, isRunning, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
 import { until } from "../harness/until.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
@@ -10,6 +14,11 @@ import { NetworkLab } from "./support/network-lab.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 10);
+const MIGRATION_SECONDS = Number(process.env.CHAOS_MIGRATION_SECONDS ?? 180);
+/** The default timeouts of `run`, unless this names a shorter one for a quick trial. */
+const HANG = process.env.CHAOS_HANG_TIMEOUT
+  ? ["--hang-timeout", process.env.CHAOS_HANG_TIMEOUT]
+  : [];
 /** From a kill to the first write of the successor, without the application's own start. */
 const FAILOVER_MS = 5_000;
 
@@ -152,3 +161,71 @@ it.for(["raft", "ha_standby"])(
     console.log(`${mode}: ${active.current.lines.length} writes of the instance in ${MINUTES} min`);
   },
 );
+
+describe("a server with a health check", () => {
+  async function serve(): Promise<Server[]> {
+    const servers = [];
+    for (const env of await clusterEnvironments("raft")) servers.push(await Server.create(env));
+    for (const server of servers) server.run(SERVER, ["--health-path", "/healthz", ...HANG]);
+    const ordered = await servingFirst(servers);
+    await until("all members are healthy", () => ordered[0].passes("/cluster/health"));
+    return ordered;
+  }
+
+  const startsOf = (servers: readonly Server[]) => servers.map(({ starts }) => starts);
+
+  it("that hangs on the leader alone is restarted, and then moves", async () => {
+    const [leader, ...others] = await serve();
+    const startMs = performance.now();
+    for (let starts = 1; starts <= 3; starts += 1) {
+      await leader.serves(2_400);
+      expect(leader.starts).toBe(starts);
+      leader.request("/hang").catch(() => {});
+      await until("the hang is noticed", async () => !(await leader.passes("/serving")));
+    }
+    const [successor] = await servingFirst(others, 2_400);
+    expect((await successor.request("/write")).ok).toBe(true);
+    console.log(
+      `three hangs and a takeover: ${Math.round((performance.now() - startMs) / 1_000)} s`,
+    );
+  });
+
+  it("is not restarted by a migration in one synchronous call, or by a load", async () => {
+    const servers = await serve();
+    const [leader] = servers;
+    const before = startsOf(servers);
+    const secondsOf = async (route: string): Promise<number> => {
+      const startMs = performance.now();
+      // `fetch` gives up after 5 minutes.
+      const url = `http://127.0.0.1:${leader.settings.PORT}${route}`;
+      const [response] = await once(get(url), "response");
+      expect(response.resume().statusCode).toBe(200);
+      return (performance.now() - startMs) / 1_000;
+    };
+    let rows = 5_000_000;
+    let seconds = await secondsOf(`/migrate/${rows}`);
+    while (seconds < MIGRATION_SECONDS) {
+      rows = Math.ceil((rows * 1.2 * MIGRATION_SECONDS) / seconds);
+      seconds = await secondsOf(`/migrate/${rows}`);
+    }
+    await secondsOf(`/load/${MIGRATION_SECONDS * 500}`);
+    expect(startsOf(servers)).toEqual(before);
+    await leader.serves();
+    console.log(`one statement of ${Math.round(seconds)} s`);
+  });
+
+  it("is not restarted by saturating requests", async () => {
+    const servers = await serve();
+    const before = startsOf(servers);
+    const untilMs = performance.now() + MINUTES * 60_000;
+    let requests = 0;
+    const client = async (): Promise<void> => {
+      for (; performance.now() < untilMs; requests += 1)
+        await (await servers[0].request("/write")).text();
+    };
+    await Promise.all(Array.from({ length: 256 }, client));
+    expect(startsOf(servers)).toEqual(before);
+    expect(await servers[1].query("SELECT count(*) FROM visits")).toEqual([`${requests}`]);
+    console.log(`${requests} requests of 256 clients in ${MINUTES} min`);
+  });
+});

@@ -6,18 +6,24 @@ import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 import { conflictsText } from "./history-status.js";
 
-const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag", "region"];
+const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
 
-/** Formats the members as a table; empty if there are fewer than `min`. */
-export function membersText(members: readonly Json[], min = 1): string {
+/**
+ * Formats the members as a table; empty if there are fewer than `min`.
+ * @param columns - further ones, which appear if a member has that field
+ */
+export function membersText(members: readonly Json[], min = 1, columns = ["region"]): string {
   if (members.length < min) return "";
+  const optional = columns.filter((name) => members.some((one) => name in one));
   const rows = members
     .toSorted((a, b) => (show(a.id) < show(b.id) ? -1 : 1))
     .map((one) =>
-      [one.id, one.address, one.role, one.healthy, one.match_index, one.lag, one.region].map(show),
+      [
+        ...[one.id, one.address, one.role, one.healthy, one.match_index, one.lag],
+        ...optional.map((name) => (name === "region" ? one.region : object(one.application).state)),
+      ].map(show),
     );
-  const columns = MEMBERS_HEAD.length - (members.some((one) => "region" in one) ? 0 : 1);
-  return table([MEMBERS_HEAD, ...rows].map((row) => row.slice(0, columns)));
+  return table([[...MEMBERS_HEAD, ...optional], ...rows]);
 }
 
 /** Lists the members as the leader sees them. */

@@ -34,6 +34,8 @@ export async function status(client: Client): Promise<CommandResult> {
   // The cluster status of an earlier release says nothing about the backup.
   const ofLeader = leaderReport({ ...cluster, backup: backup?.report });
   const problems = clusterProblems(ownReport(own), [ofLeader]);
+  const application = object(cluster.application);
+  const isWorking = isHealthy && application.serving !== false && !problems.some(isFailure);
   const rows = [
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
@@ -46,6 +48,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ["state", own.reason ? `${show(own.state)}: ${show(own.reason)}` : show(own.state)],
     ["healthy", show(isHealthy)],
     ["leader", leaderText(object(cluster.leader))],
+    ...(application.summary === undefined ? [] : [["application", show(application.summary)]]),
     ["term", show(own.term)],
     ["log", `${rangeText(log.first_index, log.last_index)}, ${sizeText(log.log_bytes)}`],
     ["durable", show(log.durable_index)],
@@ -54,13 +57,13 @@ export async function status(client: Client): Promise<CommandResult> {
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
-    ...faultToleranceRows(object(own.fault_tolerance), object(cluster.fault_tolerance)),
+    ...faultToleranceRows(object(own.fault_tolerance), cluster),
     ...(backup === undefined ? [] : [["backup", backup.text]]),
     ...historyRows(own),
     ...setAsideRows(own),
     ...problems.filter(({ message }) => message !== own.reason).flatMap(problemRows),
   ];
-  const members = membersText(list(cluster.members), 2);
+  const members = membersText(list(cluster.members), 2, ["region", "application"]);
   const conflicts = conflictsText(own, cluster);
   const next =
     conflicts ||
@@ -68,7 +71,7 @@ export async function status(client: Client): Promise<CommandResult> {
       ? ""
       : `next: nornicctl ${own.divergence ? "verify" : "explain"}; for a recovery plan, nornicctl doctor on the node\n`);
   return {
-    exit: isHealthy && !problems.some(isFailure) ? EXIT.ok : EXIT.problemFound,
+    exit: isWorking ? EXIT.ok : EXIT.problemFound,
     json: {
       endpoint: client.endpoint,
       healthy: isHealthy,
@@ -86,10 +89,17 @@ function pauseRow(until: unknown): readonly (readonly string[])[] {
   return typeof until === "number" ? [["failover", `paused until ${timeText(until)}`]] : [];
 }
 
-function faultToleranceRows(own: Json, ofLeader: Json): readonly (readonly string[])[] {
+function faultToleranceRows(own: Json, cluster: Json): readonly (readonly string[])[] {
   if (own.survives === undefined) return [];
-  const now = own.now ?? ofLeader.now;
-  return [["survives", now === undefined ? show(own.survives) : `${show(now)}, at present`]];
+  const now = own.now ?? object(cluster.fault_tolerance).now;
+  const text = now === undefined ? show(own.survives) : `${show(now)}, at present`;
+  const others = list(cluster.members).filter(({ id }) => id !== object(cluster.leader).id);
+  const isUnfit = ({ application }: Json): boolean =>
+    object(application).state === "no_command" || Boolean(object(application).problem);
+  const hasNoSuccessor = others.length > 0 && others.every(isUnfit);
+  return [
+    ["survives", hasNoSuccessor ? `${text}, but no other member can run the application` : text],
+  ];
 }
 
 /** The labels that differ from the severity. Null: another part of the output shows the problem. */

@@ -5,7 +5,7 @@ import { Client, type ClientOptions } from "../client.js";
 import { toFailure } from "../failure.js";
 import type { Io } from "../io.js";
 import { type CommandResult, table } from "../output.js";
-import { list, show } from "../response-fields.js";
+import { list, object, show } from "../response-fields.js";
 
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 500;
@@ -44,6 +44,16 @@ export async function wait(
   }
 }
 
+/** A member without an instance is ready, even if the application serves nowhere. */
+async function applicationOutage(client: Client, signal: AbortSignal): Promise<string | null> {
+  const response = await client.send("/health", { signal });
+  const { replication } = object(await response.json().catch(() => undefined));
+  const found = list(object(replication).problems).find(
+    ({ code }) => code === "application_down" || code === "application_unassigned",
+  );
+  return found === undefined ? null : show(found.cause);
+}
+
 /** Why the node is not ready; null if it is. */
 async function reasonOf(client: Client): Promise<string | null> {
   try {
@@ -51,7 +61,7 @@ async function reasonOf(client: Client): Promise<string | null> {
     const response = await client.send("/readyz", { signal });
     // A witness responds with text.
     const { reason, failed } = Object(await response.json().catch(() => undefined));
-    if (response.ok) return null;
+    if (response.ok) return await applicationOutage(client, signal);
     return show(reason ?? list(failed)[0]?.reason ?? `status ${response.status}`);
   } catch (error) {
     const { message, next } = toFailure(error);

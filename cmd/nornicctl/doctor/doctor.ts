@@ -16,6 +16,13 @@ import { execute, type RunCommand } from "./recovery/execute.js";
 import { type Plan, planText, refusal } from "./recovery/plan.js";
 import { examineWitness } from "./witness.js";
 
+const NOTHING_EXAMINED: Finding = {
+  name: "node",
+  status: "unknown",
+  detail: "only this machine was checked: no node runs here, and there is no data",
+  next: "name the node with --config, --data-dir or --endpoint. Before a node's first start, this is expected",
+};
+
 /** Checks a node and its machine, and plans its recovery. With `yes`, executes the plan. */
 export async function doctor(
   options: DoctorOptions,
@@ -61,7 +68,9 @@ async function recover(
   const { plan, hasData } = assessment;
   findings.push(...assessment.findings);
   if (plan === undefined) {
-    const checked = report(findings);
+    // With --yes, the caller only wants any recovery that is needed to be done.
+    const isBlind = !hasData && assessment.findings.length === 0 && !options.yes;
+    const checked = report(isBlind ? [...findings, NOTHING_EXAMINED] : findings);
     const verdict = checked.exit === EXIT.ok ? "\nno recovery is needed\n" : "";
     const noData = `\nno data was examined: ${directoriesOf(loaded).dataDir} holds none\n`;
     return { ...checked, text: checked.text + (hasData ? verdict : noData) };

@@ -36,11 +36,13 @@ async function failingProbes(status: ApplicationStatus | undefined, health = REA
 describe("the probes of a member with an application", () => {
   it.each([
     [undefined, []],
-    [{ state: "running", blockedMs: 4_999 }, []],
+    [{ state: "serving" }, []],
     [{ state: "idle" }, ["/serving"]],
     [{ state: "starting", cause: "it does not listen" }, ["/readyz", "/serving"]],
     [{ state: "failed", cause: "it exited with 1" }, ["/readyz", "/serving"]],
-    [{ state: "running", blockedMs: 5_000 }, ["/livez", "/readyz", "/read-only", "/serving"]],
+    [{ state: "not_serving", cause: "its check fails" }, ["/readyz", "/serving"]],
+    [{ state: "stopping", cause: "it moves" }, ["/serving"]],
+    [{ state: "blocked", cause: "it loops" }, ["/livez", "/readyz", "/read-only", "/serving"]],
   ])("with the status %j, these fail: %j", async (status, expected) => {
     expect(await failingProbes(status)).toEqual(expected);
   });

@@ -3,6 +3,7 @@
 import { parse } from "node:querystring";
 import type { Awaitable } from "../../base/index.js";
 import type { ApplicationStatus } from "../../replication/client/application-status.js";
+import { pathDefectIn } from "../../replication/client/state-problems.js";
 import { problemsOf } from "../../replication/health/earlier-releases.js";
 import { failureOf } from "../../replication/health/verdict.js";
 import type { Health } from "../../replication/index.js";
@@ -42,7 +43,9 @@ const servesReads: RoleProbe = (health, _query, node) =>
 
 /** A program that manages its node runs on every member, and reports no status. */
 const servesApplication: RoleProbe = (health, query, node) =>
-  (node.application?.()?.state ?? "running") === "running" && servesReads(health, query, node);
+  (node.application?.()?.state ?? "serving") === "serving" &&
+  !pathDefectIn(health.problems) &&
+  servesReads(health, query, node);
 
 const leads = ({ isLeader, state }: Health): boolean => isLeader && state === "ready";
 

@@ -1,3 +1,4 @@
+import type { ApplicationStatus } from "../../replication/client/application-status.js";
 import type { BackupHealth, Health } from "../../replication/index.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 import type { CheckResult, Examination } from "./health-checks.js";
@@ -8,6 +9,7 @@ export class ReplicationGauges {
   readonly #gauges;
   readonly #metrics: Metrics;
   #lagBytes: Gauge | undefined;
+  #serving: Gauge | undefined;
   #peers: ReadonlySet<string> = new Set();
 
   constructor(metrics: Metrics) {
@@ -45,6 +47,14 @@ export class ReplicationGauges {
       problems: new ProblemGauge(metrics),
       ready: gauge("nornicdb_ready", "1 while the /readyz check passes", ["check"]),
     };
+  }
+
+  /** Only a node that hosts an application has this gauge. */
+  setApplication(status: ApplicationStatus | undefined): void {
+    if (status === undefined) return;
+    const help = "1 while the application serves on this member";
+    this.#serving ??= this.#metrics.gauge("nornicdb_application_serving", help);
+    this.#serving.set(status.state === "serving" ? 1 : 0);
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
+import { withPlannedMove } from "../client/planned-move.js";
 import type { ReplicatorClient } from "../client/replicator-client.js";
 import { ReplicationError } from "../errors.js";
 import type { Mode } from "../replicator.js";
@@ -17,8 +18,12 @@ export async function sendAdminCommand(
   const { modes, sentAs } = ADMIN_COMMANDS[action];
   const mode = replicator.mode();
   if (!modes.includes(mode)) throw wrongMode(action, mode);
-  const defined = Object.entries(args).filter(([, value]) => value !== undefined);
-  return replicator.order(sentAs?.[mode] ?? action, Object.fromEntries(defined), { timeoutMs });
+  const defined = Object.fromEntries(
+    Object.entries(args).filter(([, value]) => value !== undefined),
+  );
+  return withPlannedMove(replicator, action, defined, () =>
+    replicator.order(sentAs?.[mode] ?? action, defined, { timeoutMs }),
+  );
 }
 
 /** Names the modes that support the command, and the equivalent command of this mode. */

@@ -39,6 +39,18 @@ export class MemberCalls {
     );
   }
 
+  /** Like `call`, with this node as the recipient. @param node - its id */
+  async callOwn<Response>(
+    node: string,
+    topic: string,
+    request: object,
+  ): Promise<MemberResponse<Response>> {
+    const reply = await this.handle({ topic, body: JSON.stringify(request) });
+    if (typeof reply === "string") return { node, value: JSON.parse(reply) };
+    const failure = reply.code === "CONFLICT" ? "unsupported" : "unreachable";
+    return { node, failure, reason: reply.message };
+  }
+
   /** Runs the handler of another member's request. Never rejects. */
   async handle({ topic, body }: MemberRequest): Promise<string | ErrorData> {
     const handler = this.#handlers.get(topic);

@@ -1,4 +1,4 @@
-import type { HealthProblem } from "../health/problem.js";
+import type { HealthProblem, ProblemCode } from "../health/problem.js";
 
 export type ProblemSource = () => readonly HealthProblem[];
 
@@ -16,9 +16,28 @@ export function stateProblemsOf(replicator: object): readonly HealthProblem[] {
   return [...new Map(found.map((one) => [one.message, one])).values()];
 }
 
-/** The problems of the files that the next start reads, which `doctor` shows on every member. */
+/** With this problem, no handle of the application opens. */
+export function pathDefectIn(problems: readonly HealthProblem[] = []): HealthProblem | undefined {
+  return problems.find(({ code }) => code === "sqlite_file_replaced");
+}
+
+/** They keep the application from working on the member that reports them. */
+const OF_APPLICATION: readonly ProblemCode[] = [
+  "application_blocked",
+  "application_failed",
+  "application_starting",
+  "application_not_serving",
+  "application_unreplicated",
+  "application_unstable",
+  "sqlite_file_replaced",
+];
+
+export function applicationProblemsOf(replicator: object): readonly HealthProblem[] {
+  return stateProblemsOf(replicator).filter(({ code }) => OF_APPLICATION.includes(code));
+}
+
+/** The problems of the next start's files and of the application, which `doctor` shows everywhere. */
 export function fileProblemsOf(replicator: object): readonly HealthProblem[] {
-  return stateProblemsOf(replicator).filter(
-    ({ code }) => code === "secret_not_loaded" || code === "settings_changed",
-  );
+  const codes = ["secret_not_loaded", "settings_changed", ...OF_APPLICATION];
+  return stateProblemsOf(replicator).filter(({ code }) => codes.includes(code));
 }

@@ -126,6 +126,17 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     check: "application",
     remedy: "if this persists, check the application's output, and that it listens on PORT",
   },
+  application_not_serving: {
+    ...CRITICAL,
+    check: "application",
+    remedy: "if this persists, check the application's output, and restart it",
+  },
+  application_unreplicated: {
+    ...CRITICAL,
+    check: "application",
+    remedy:
+      "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_SQLITE_LOCAL_FILES",
+  },
   unclassified: {
     ...CRITICAL,
     remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",
@@ -134,6 +145,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     ...ERROR,
     remedy: "start a voter with nornic-replication run, then run nornicctl transfer-leader ID",
   },
+  application_down: { ...ERROR, remedy: "if this persists, see the output of run on that member" },
   backup_failing: { ...ERROR, remedy: "check the backup's volume or bucket, and its credentials" },
   secret_not_loaded: {
     ...ERROR,

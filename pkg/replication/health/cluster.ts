@@ -30,5 +30,5 @@ export function clusterProblems(
 /** Another member's outage leaves this node serving. */
 function relayed(found: HealthProblem, { nodeId }: Partial<Health>): HealthProblem {
   const severity = found.severity === "critical" ? "degraded" : found.severity;
-  return { ...found, severity, reportedBy: nodeId };
+  return { ...found, severity, reportedBy: found.reportedBy ?? nodeId };
 }

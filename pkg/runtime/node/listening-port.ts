@@ -1,33 +1,109 @@
-import { open } from "node:fs/promises";
+import { open, readdir, readlink } from "node:fs/promises";
 import { connect } from "node:net";
+import { endianness } from "node:os";
+import { codeOf } from "./system-error.js";
 
 const LISTEN = "0A";
 const CONNECT_TIMEOUT_MS = 1_000;
 
-/**
- * Whether a TCP port of this machine accepts connections. Linux lists its sockets, so the server may
- * use any address and sees no connection. Elsewhere, it must listen on the loopback interface.
- */
-export async function isListening(port: number): Promise<boolean> {
-  // The table for IPv6 is missing if that is disabled.
-  if (await isListedIn("/proc/net/tcp6", port).catch(() => false)) return true;
-  return isListedIn("/proc/net/tcp", port).catch(
-    async () => (await accepts("127.0.0.1", port)) || accepts("::1", port),
-  );
+export interface Listener {
+  /** Undefined if the system does not show who holds the socket. */
+  readonly isOwn: boolean | undefined;
+  /** An address at which this machine reaches it. */
+  readonly host: string;
 }
 
-async function isListedIn(table: string, port: number): Promise<boolean> {
+/** @returns undefined unless the variable names a TCP port. Some frameworks also accept a path. */
+export function portOf(variable: string | undefined): number | undefined {
+  const port = Number(variable);
+  return Number.isInteger(port) && port > 0 && port < 2 ** 16 ? port : undefined;
+}
+
+/**
+ * Finds the listener on a TCP port of this machine. Linux lists its sockets, so the server may use any
+ * address and sees no connection. Elsewhere, it must listen on the loopback interface.
+ */
+export class PortWatch {
+  readonly #port: number;
+  readonly #ownPids: () => readonly number[] | undefined;
+  /** Checking this descriptor is cheaper than reading a table with all connections. */
+  #known:
+    | { readonly descriptor: string; readonly socket: string; readonly host: string }
+    | undefined;
+
+  /** @param ownPids - returns undefined if the processes are not known */
+  constructor(port: number, ownPids: () => readonly number[] | undefined) {
+    this.#port = port;
+    this.#ownPids = ownPids;
+  }
+
+  /** @returns undefined if nothing listens. Never rejects. */
+  async find(): Promise<Listener | undefined> {
+    const known = this.#known;
+    if (known && (await readlink(known.descriptor).catch(() => "")) === known.socket)
+      return { isOwn: true, host: known.host };
+    this.#known = undefined;
+    const hosts = await listeningSockets(this.#port).catch(() => undefined);
+    if (hosts !== undefined) return this.#findAmong(hosts);
+    for (const host of ["127.0.0.1", "::1"])
+      if (await accepts(host, this.#port)) return { isOwn: undefined, host };
+    return undefined;
+  }
+
+  async #findAmong(hosts: ReadonlyMap<string, string>): Promise<Listener | undefined> {
+    const [first] = hosts.values();
+    if (first === undefined) return undefined;
+    const pids = this.#ownPids();
+    let isHidden = pids === undefined;
+    // A process with capabilities, or of another user, hides its descriptors.
+    const onError = (error: unknown): undefined => {
+      isHidden ||= codeOf(error) === "EACCES";
+      return undefined;
+    };
+    for (const pid of pids ?? []) {
+      for (const number of (await readdir(`/proc/${pid}/fd`).catch(onError)) ?? []) {
+        const descriptor = `/proc/${pid}/fd/${number}`;
+        const socket = (await readlink(descriptor).catch(onError)) ?? "";
+        const host = hosts.get(socket);
+        if (host === undefined) continue;
+        this.#known = { descriptor, socket, host };
+        return { isOwn: true, host };
+      }
+    }
+    return { isOwn: isHidden ? undefined : false, host: first };
+  }
+}
+
+/** @returns the host of each socket, by the target of a descriptor's link to it */
+async function listeningSockets(port: number): Promise<Map<string, string>> {
+  // The table for IPv6 is missing if that is disabled.
+  const ofVersion6 = await listedIn("/proc/net/tcp6", port).catch(() => []);
+  return new Map([...(await listedIn("/proc/net/tcp", port)), ...ofVersion6]);
+}
+
+async function listedIn(table: string, port: number): Promise<[string, string][]> {
   const suffix = `:${port.toString(16).toUpperCase().padStart(4, "0")}`;
+  const found: [string, string][] = [];
   const file = await open(table);
   try {
     for await (const line of file.readLines({ autoClose: false })) {
-      const [_slot, local, _remote, state] = line.trim().split(/ +/, 4);
-      if (state === LISTEN && local?.endsWith(suffix)) return true;
+      const [_slot, local = "", _remote, state, ...rest] = line.trim().split(/ +/, 10);
+      if (state === LISTEN && local.endsWith(suffix))
+        found.push([`socket:[${rest.at(-1)}]`, hostOf(local.slice(0, -suffix.length))]);
     }
-    return false;
+    return found;
   } finally {
     await file.close();
   }
+}
+
+/** The table prints an address as words in the machine's byte order. */
+function hostOf(hex: string): string {
+  const bytes = Buffer.from(hex, "hex");
+  if (endianness() === "LE") bytes.swap32();
+  // A wildcard socket for IPv6 may accept either version, and many containers have no `::1`.
+  if (bytes.every((byte) => byte === 0)) return bytes.length === 4 ? "127.0.0.1" : "localhost";
+  return bytes.length === 4 ? bytes.join(".") : bytes.toString("hex").replace(/.{4}\B/g, "$&:");
 }
 
 function accepts(host: string, port: number): Promise<boolean> {

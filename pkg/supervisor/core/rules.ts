@@ -7,13 +7,23 @@ export const SUPERVISOR_RULES = {
   },
 
   /** RN-2: whether a requested stop may close the node, which hands the leadership over. */
-  mayClose(hasProcesses: boolean): boolean {
-    return !hasProcesses;
+  mayClose(isEnding: boolean): boolean {
+    return !isEnding;
   },
 
   /** RN-4: whether to replace a failing leader. A member that fails too would only be replaced again. */
   mayTakeOver(isExcluded: boolean): boolean {
     return !isExcluded;
+  },
+
+  /** RN-9: whether the time since the last observation counts against an instance that does not serve. */
+  countsAsDown({ isWaiting }: { readonly isWaiting: boolean }): boolean {
+    return !isWaiting;
+  },
+
+  /** RN-9: a worker may never listen, or compute for minutes. */
+  restartsByDefault(isServer: boolean): boolean {
+    return isServer;
   },
 };
 

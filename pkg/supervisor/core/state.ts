@@ -6,6 +6,35 @@ export interface Exit {
   readonly isSuccess: boolean;
   /** Such as `exited with code 1`. */
   readonly text: string;
+  /** As `Observation.listener`, at any time. An instance can exit before its first observation. */
+  readonly hasListened: boolean;
+}
+
+/** What is known of a running instance at one moment. */
+export interface Observation {
+  /** Who listens on `PORT`. Without `PORT`, it is `own` if the instance has listened on any port. */
+  readonly listener: "own" | "other" | "none";
+  /** How long the event loop of its server has not responded. */
+  readonly blockedMs: number;
+  /** Why its health check fails. */
+  readonly checkFailure: string | undefined;
+  /** What is wrong at the application's path. With `isOfMember`, the instance has not written it. */
+  readonly defect: { readonly cause: string; readonly isOfMember: boolean } | undefined;
+  /** It is in a database call or a transaction, or the cluster accepts no writes. */
+  readonly isWaiting: boolean;
+}
+
+/** The history of a running instance, from its observations. */
+export interface Progress {
+  seen: Observation | undefined;
+  seenAtMs: number;
+  hasListened: boolean;
+  hasServed: boolean;
+  ageMs: number;
+  servedMs: number;
+  /** The time since it started or last served, without the time that it waited. */
+  downMs: number;
+  isStable: boolean;
 }
 
 export type StopSignal = "SIGTERM" | "SIGINT";
@@ -13,12 +42,13 @@ export type StopSignal = "SIGTERM" | "SIGINT";
 export type Phase =
   /** This member may not run the command: it does not lead, or its database is not set up. */
   | { readonly name: "idle" }
-  /** `untilMs`: when the instance becomes stable; undefined once it is. */
-  | { readonly name: "running"; readonly untilMs: number | undefined }
+  /** The member gets ready for an instance. A cancelled preparation starts none. */
+  | { readonly name: "preparing"; readonly isCancelled: boolean }
+  | { readonly name: "running"; readonly progress: Progress }
   /** `untilMs`: when the remaining processes are killed; undefined once they were. */
   | { readonly name: "terminating"; readonly untilMs: number | undefined }
-  /** The processes are gone, but their writes may still be in flight. */
-  | { readonly name: "settling" }
+  /** The processes are gone, but their writes may be in flight. A stop or move waits until `untilMs`. */
+  | { readonly name: "settling"; readonly untilMs: number | undefined }
   | { readonly name: "backoff"; readonly untilMs: number }
   | { readonly name: "stopped" };
 
@@ -30,12 +60,14 @@ export interface Mandate {
 /** What a member tells the others. Field names are a peer format. */
 export interface Report {
   readonly term: number;
-  /** `failing`: the command has failed repeatedly, and waits for its next start. */
+  /** `failing`: the command has failed repeatedly and waits for its next start, or cannot work here. */
   readonly command: "stable" | "failing" | "other";
   /** The member would take the leadership from a leader without a command. */
   readonly isCandidate: boolean;
   /** It would not take it from a leader whose command fails. */
   readonly isExcluded: boolean;
+  /** As in `SupervisorState`. 0.8.0 omits it. */
+  readonly hasListened?: boolean;
 }
 
 /** This node's replication state. */
@@ -43,7 +75,7 @@ export interface NodeView {
   readonly nodeId: string;
   readonly term: number;
   readonly leaderId: string | null;
-  /** It is a healthy voter or standby, and automatic failover is enabled. */
+  /** It is a healthy voter or standby whose guard file is intact, and automatic failover is enabled. */
   readonly mayLead: boolean;
 }
 
@@ -53,6 +85,13 @@ export interface Survey {
   readonly reports: ReadonlyMap<string, Report | undefined>;
 }
 
+interface Move {
+  readonly term: number;
+  readonly untilMs: number;
+  /** Why the instance's writes could not be settled. */
+  readonly failure: string | undefined;
+}
+
 export interface SupervisorState {
   phase: Phase;
   mandate: Mandate | undefined;
@@ -60,6 +99,14 @@ export interface SupervisorState {
   suspension: (Mandate & { readonly untilMs: number }) | undefined;
   /** The supervisor stops as soon as the instance has ended. */
   isStopping: boolean;
+  /** No instance starts, because the leadership of `term` is about to move. */
+  move: Move | undefined;
+  /** The application has listened on `PORT`, on some member and at some time. */
+  hasListened: boolean;
+  /** The starts that have timed out. Each doubles the next timeout. */
+  startExpiries: number;
+  /** The last instance has failed before it served. */
+  hasFailedToStart: boolean;
   /** Consecutive starts that failed before they were stable. */
   failures: number;
   lastFailure: string | undefined;
@@ -81,22 +128,38 @@ export type SupervisorInput =
   /** An import has replaced the database, so the instance's caches are stale. */
   | { readonly kind: "imported" }
   | { readonly kind: "surveyed"; readonly survey: Survey }
-  /** `gone`: no process of the instance is left. `settled`: none of its writes is in flight. */
-  | { readonly kind: "revoked" | "gone" | "settled" | "kill" | "timeout" | "takeover ended" };
+  | { readonly kind: "observed"; readonly observation: Observation }
+  /** The end of `prepare` or `settle`. Even after a failure, no write of the instance is in flight. */
+  | { readonly kind: "prepared" | "settled"; readonly failure?: string | undefined }
+  /** A member is about to transfer this node's leadership, or has not managed to. */
+  | { readonly kind: "move" | "move failed" }
+  /** `gone`: no process of the instance is left. */
+  | { readonly kind: "revoked" | "gone" | "kill" | "timeout" | "takeover ended" };
 
 export type SupervisorEffect =
-  | { readonly kind: "start"; readonly mandate: Mandate }
+  | { readonly kind: "prepare" | "start"; readonly mandate: Mandate }
+  | { readonly kind: "cancel preparation" }
   | { readonly kind: "signal"; readonly signal: StopSignal | "SIGKILL" }
   | { readonly kind: "suspend" | "resume" }
   /** Closes the instance's sessions. `settle` also waits for its writes, and then inputs `settled`. */
   | { readonly kind: "fence" | "settle" }
   | { readonly kind: "take over"; readonly from: string; readonly hasCommand: boolean }
-  | { readonly kind: "failed"; readonly exit: Exit; readonly restartMs: number }
-  | { readonly kind: "stopped" };
+  | { readonly kind: "failed"; readonly text: string; readonly restartMs: number }
+  /** Stores `hasListened` for the next start of this member. */
+  | { readonly kind: "remember server" }
+  | { readonly kind: "succeeded" | "stopped" };
 
-export interface SupervisorOptions {
-  /** The time between the signal of a planned stop and SIGKILL. */
+export interface SupervisorSettings {
+  /** The time between the signal of a planned stop or move, and SIGKILL. */
   readonly stopTimeoutMs: number;
+  /** Without these, the defaults apply, and only to an application that is known to be a server. */
+  readonly hangTimeoutMs?: number | undefined;
+  readonly startTimeoutMs?: number | undefined;
+  /** The variable `PORT`. */
+  readonly port?: number | undefined;
+}
+
+export interface SupervisorOptions extends SupervisorSettings {
   readonly limits: typeof SUPERVISOR_LIMITS;
   readonly rules: SupervisorRules;
 }
@@ -108,12 +171,16 @@ export interface SupervisorStep {
   readonly effects: SupervisorEffect[];
 }
 
-export function initialState(): SupervisorState {
+export function initialState(hasListened: boolean): SupervisorState {
   return {
     phase: { name: "idle" },
     mandate: undefined,
     suspension: undefined,
     isStopping: false,
+    move: undefined,
+    hasListened,
+    startExpiries: 0,
+    hasFailedToStart: false,
     failures: 0,
     lastFailure: undefined,
     restartAtMs: 0,
@@ -124,9 +191,10 @@ export function initialState(): SupervisorState {
 }
 
 /** When the core needs the input `timeout`. */
-export function deadlineOf({ phase, suspension }: SupervisorState): number | undefined {
+export function deadlineOf({ phase, suspension, move }: SupervisorState): number | undefined {
   const untilMs = "untilMs" in phase ? phase.untilMs : undefined;
-  return suspension ? Math.min(suspension.untilMs, untilMs ?? Number.POSITIVE_INFINITY) : untilMs;
+  const all = [untilMs, suspension?.untilMs, move?.untilMs].filter((ms) => ms !== undefined);
+  return all.length > 0 ? Math.min(...all) : undefined;
 }
 
 /** The delay after the given number of consecutive attempts. */

@@ -7,6 +7,7 @@
  * instance has been stable somewhere.
  */
 
+import { rememberServer } from "./serving.js";
 import {
   backoffMs,
   type NodeView,
@@ -25,17 +26,25 @@ export function reportOf(step: Reading, view: NodeView): Report {
     command: commandOf(step),
     isCandidate: view.mayLead && isFree && nowMs >= state.takeover.notBeforeMs,
     isExcluded: state.isExcluded,
+    hasListened: state.hasListened,
   };
 }
 
-function commandOf({ state: { phase, failures }, options }: Reading): Report["command"] {
-  if (phase.name === "running" && phase.untilMs === undefined) return "stable";
-  return phase.name === "backoff" && failures >= options.limits.failuresMax ? "failing" : "other";
+function commandOf({ state, options }: Reading): Report["command"] {
+  const { phase, failures, mandate, move, isStopping } = state;
+  if (phase.name === "running") {
+    const { seen, isStable } = phase.progress;
+    return seen?.defect?.isOfMember ? "failing" : isStable ? "stable" : "other";
+  }
+  // A hung instance can take its whole backoff to end.
+  const awaitsRestart = mandate !== undefined && !move && !isStopping && phase.name !== "preparing";
+  return awaitsRestart && failures >= options.limits.failuresMax ? "failing" : "other";
 }
 
 export function onSurvey(step: SupervisorStep, survey: Survey): void {
   const { state, options, effects } = step;
   const { view, reports } = survey;
+  if ([...reports.values()].some((report) => report?.hasListened)) rememberServer(step);
   state.leaderWithoutCommand = undefined;
   if (state.mandate !== undefined || view.leaderId === null || !reports.has(view.leaderId)) return;
   const ofLeader = reports.get(view.leaderId);

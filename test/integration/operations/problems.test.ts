@@ -98,7 +98,7 @@ it("doctor does not pass what it has not examined", async () => {
   const hidden = { NORNICDB_ADMIN_ADDR: "127.0.0.1:0" };
   expect(await doctor(cluster.leader, [], hidden)).toMatch(/^exit 2\n.*\nunknown +diagnosis/s);
   const elsewhere = await doctor(cluster.leader, [], { ...hidden, ...otherDirectory(cluster) });
-  expect(elsewhere).toMatch(/^exit 0\n.*no data was examined/s);
+  expect(elsewhere).toMatch(/^exit 2\n.*\nunknown +node .*no data was examined/s);
   expect(elsewhere).not.toContain("no recovery is needed");
 });
 

@@ -166,6 +166,10 @@ it("refuses invalid arguments, a missing file setting and a pair that can have t
     ["--instances 2 -- true", {}, 64, "expected one or all"],
     ["--once --instances all -- true", {}, 64, "--once runs"],
     ["--stop-timeout 5 -- true", {}, 64, "such as 30s"],
+    ["--hang-timeout 0s -- true", {}, 64, "or off"],
+    ["--health-path /up -- true", { PORT: undefined }, 64, "set the variable PORT"],
+    ["--health-path up -- true", { PORT: "8080" }, 64, "such as /healthz"],
+    ["--once --hang-timeout 1m -- true", {}, 64, "--once does not watch"],
     ["-- true", { NORNICDB_SQLITE_FILE: undefined }, 78, "NORNICDB_SQLITE_FILE"],
     ["-- true", pair, 78, "--instances all"],
   ] as const) {

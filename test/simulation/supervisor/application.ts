@@ -2,12 +2,12 @@ import { deferred } from "../../../pkg/base/index.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
 import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import type { Exit } from "../../../pkg/supervisor/core/state.js";
-import type { Instance } from "../../../pkg/supervisor/supervisor.js";
+import type { Exit, Observation } from "../../../pkg/supervisor/core/state.js";
+import type { Instance } from "../../../pkg/supervisor/instance.js";
 import type { Machine, World } from "./world.js";
 
-export const FAILURE: Exit = { isSuccess: false, text: "exited with code 1" };
-export const SUCCESS: Exit = { isSuccess: true, text: "exited with code 0" };
+export const FAILURE: Exit = { isSuccess: false, text: "exited with code 1", hasListened: false };
+export const SUCCESS: Exit = { isSuccess: true, text: "exited with code 0", hasListened: true };
 
 const HANDLE = {
   isReadOnly: false,
@@ -22,8 +22,8 @@ export class SimInstance implements Instance {
   readonly number: number;
   readonly exited: Promise<Exit>;
   readonly gone: Promise<void>;
-  readonly pendingCause = undefined;
-  readonly blockedMs = () => 0;
+  /** Its event loop is blocked since then. */
+  hungAtMs: number | undefined;
   isSignalled = false;
   isGone = false;
   /** Defined from SIGSTOP until SIGCONT. */
@@ -69,8 +69,8 @@ export class SimInstance implements Instance {
     else if (signal === "SIGCONT") this.#resume();
     else {
       this.isSignalled = true;
-      if (signal === "SIGKILL") this.exit({ isSuccess: false, text: "was ended by SIGKILL" });
-      else if (!this.machine.ignoresSignals) void this.#shutDown();
+      if (signal === "SIGKILL") this.exit({ ...FAILURE, text: "was ended by SIGKILL" });
+      else if (!this.machine.ignoresSignals && this.hungAtMs === undefined) void this.#shutDown();
     }
   }
 
@@ -79,6 +79,21 @@ export class SimInstance implements Instance {
       this.world.violate("overlap", `instance ${this.number} resumes beside its successor`);
     this.suspension?.resolve();
     this.suspension = undefined;
+  }
+
+  async observe(): Promise<Observation> {
+    const { nowMs } = this.world;
+    return {
+      listener: this.machine.isBroken ? "none" : "own",
+      blockedMs: nowMs - (this.hungAtMs ?? nowMs),
+      checkFailure: undefined,
+      defect: undefined,
+      isWaiting: false,
+    };
+  }
+
+  settle(): Promise<void> {
+    return this.fence();
   }
 
   fence(): Promise<void> {
@@ -106,7 +121,7 @@ export class SimInstance implements Instance {
       if (random.chance(1, 2)) await this.write();
       this.exit(FAILURE);
     }
-    while (!this.#hasExited) {
+    while (!this.#hasExited && this.hungAtMs === undefined) {
       await this.write();
       await this.#sleep(this.world.pauseMs());
     }

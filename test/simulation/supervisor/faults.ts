@@ -1,6 +1,7 @@
+import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.js";
 import type { MultiRegionReplicator, RaftReplicator } from "../../../pkg/replication/index.js";
 import { FAILURE, type SimInstance, SUCCESS } from "./application.js";
-import { type Machine, STOP_TIMEOUT_MS, type World } from "./world.js";
+import { HANG_TIMEOUT_MS, type Machine, STOP_TIMEOUT_MS, type World } from "./world.js";
 
 /** From a fault to the next acknowledged write, including the application's start. */
 export const FAILOVER_MS = 5_000;
@@ -52,6 +53,12 @@ async function expectProblems(machine: Machine, ...allowed: string[]): Promise<v
     machine.world.violate("report", `${machine.name} reports "${found}"`);
 }
 
+function expectDrained(world: World, { machine, isGone, farewell }: SimInstance): void {
+  if (!isGone) world.violate("planned stop", "the leadership moved before the instance had ended");
+  if (!machine.ignoresSignals && !farewell)
+    world.violate("planned stop", "the instance could not write before the move");
+}
+
 export const FAULTS = {
   async kill(world, active) {
     active.machine.member.kill();
@@ -68,15 +75,17 @@ export const FAULTS = {
     world.cluster.isolate(active.machine.member, false);
   },
 
-  async transfer(world) {
+  async transfer(world, active) {
     // The leader serves before every member has its first configuration, and with it any address.
     await awaitHealth(world);
     const target = world.random.pick(world.machines.filter((one) => one !== world.leader));
     const { replicator } = target.member;
-    if (target.isVoter)
+    if (target.isVoter) {
       await (replicator as RaftReplicator).transferLeadership({ target: target.name });
-    else {
+      expectDrained(world, active);
+    } else {
       await (replicator as MultiRegionReplicator).promoteRegion();
+      expectDrained(world, active);
       if (target.supervisor) await world.expectService(failoverMs(world), "of a switchover");
       await (world.voters[0].member.replicator as MultiRegionReplicator).promoteRegion();
     }
@@ -113,6 +122,14 @@ export const FAULTS = {
     await expectProblems(active.machine, "application_failed critical");
     const next = await world.expectService(FAILOVER_MS, "of a crash");
     if (next?.machine !== active.machine) world.violate("rotation", "one crash moved the instance");
+  },
+
+  async hang(world, active) {
+    active.hungAtMs = world.nowMs - BLOCKED_MS;
+    await world.hold(1_500);
+    await expectProblems(active.machine, "application_blocked critical");
+    const next = await world.expectService(HANG_TIMEOUT_MS + FAILOVER_MS, "of a hang");
+    if (next?.machine !== active.machine) world.violate("rotation", "one hang moved the instance");
   },
 
   async "planned stop"(world, active) {

@@ -3,6 +3,7 @@
  * of an hour, and orders of events that real protocols rarely produce.
  */
 
+import { REPORT_TIMEOUT_MS } from "../../../pkg/replication/client/cluster-application.js";
 import { type NodeTime, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
 import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
 import {
@@ -12,16 +13,17 @@ import {
   type Report,
   type SupervisorEffect,
   type SupervisorInput,
+  type SupervisorState,
 } from "../../../pkg/supervisor/core/state.js";
-import { stepSupervisor } from "../../../pkg/supervisor/core/step.js";
+import { isEnding, stepSupervisor } from "../../../pkg/supervisor/core/step.js";
 import { reportOf } from "../../../pkg/supervisor/core/takeover.js";
-import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
+import { DEFECTS, type Defect, LIMITS, ModelInstance } from "./model-instance.js";
 import type { Layout } from "./world.js";
 
-const OPTIONS = { stopTimeoutMs: 10_000, limits: SUPERVISOR_LIMITS, rules: SUPERVISOR_RULES };
+const OPTIONS = { stopTimeoutMs: 10_000, port: 8080, limits: LIMITS, rules: SUPERVISOR_RULES };
 const FAULTY_MS = 120_000;
 /** Enough for every member to fail in turn, after the longest backoffs that a run can reach. */
-const RECOVERY_MS = 300_000;
+const RECOVERY_MS = 600_000;
 const QUIET_MS = 120_000;
 const MEMBERS = {
   raft: ["a", "b", "c"],
@@ -29,30 +31,26 @@ const MEMBERS = {
   "primary region": ["eu1", "eu2", "eu3", "us1", "us2"],
 };
 
-interface Instance {
-  readonly term: number | undefined;
-  stage: "running" | "exited" | "gone" | "settled";
-  isSignalled: boolean;
-  isFenced: boolean;
-  isSuspended: boolean;
-}
-
 /** One process of a member. */
 class Member {
-  readonly state = initialState();
+  readonly state: SupervisorState;
   readonly clock: NodeTime;
   readonly hasCommand: boolean;
   readonly isVoter: boolean;
-  instance: Instance | undefined;
+  instance: ModelInstance | undefined;
   /** What the member believes, which lags behind the cluster. */
   known: { term: number; leaderId: string | null } = { term: 0, leaderId: null };
   /** The term of its leader task. */
   taskTerm: number | undefined;
-  isBroken = false;
+  defect: Defect | undefined;
+  hasLostGuard = false;
   isUp = true;
   hasFailedRepeatedly = false;
   #failedAtMs = Number.NEGATIVE_INFINITY;
   #mustStop = false;
+  #isPreparing = false;
+  /** Until then, a member may be transferring the leadership of this term. */
+  #move = { term: 0, untilMs: 0 };
   #suspensions = 0;
   #cancelTimeout: (() => void) | undefined;
 
@@ -61,20 +59,28 @@ class Member {
     readonly id: string,
   ) {
     this.clock = model.time.clock();
+    this.state = initialState(model.knowsServer.has(id));
     this.hasCommand = !model.withoutCommand.has(id);
     this.isVoter = !id.startsWith("us");
     if (this.hasCommand) this.#surveyLater();
   }
 
+  get isBroken(): boolean {
+    return this.defect !== undefined || this.hasLostGuard;
+  }
+
   get view(): NodeView {
     const { term, leaderId } = this.known;
-    const mayLead = this.isVoter && leaderId !== null && leaderId !== this.id;
+    const mayLead = this.isVoter && !this.hasLostGuard && leaderId !== null && leaderId !== this.id;
     return { nodeId: this.id, term, leaderId, mayLead };
   }
 
   get isServing(): boolean {
     const { stage, isSignalled, isSuspended } = this.instance ?? {};
-    return this.isUp && stage === "running" && !isSignalled && !isSuspended;
+    const nowMs = this.clock.monotonicMs();
+    const isUp = this.model.isWorker || this.instance?.hasListened(nowMs);
+    const works = isUp === true && !this.instance?.isStalled(nowMs);
+    return this.isUp && works && stage === "running" && !isSignalled && !isSuspended;
   }
 
   setTask(term: number | undefined): void {
@@ -96,18 +102,40 @@ class Member {
   stop(): void {
     this.#mustStop = true;
     this.#input({ kind: "stop", signal: "SIGTERM" });
-    this.clock.after(OPTIONS.stopTimeoutMs + 1_000, () =>
+    this.clock.after(OPTIONS.stopTimeoutMs + LIMITS.settleWaitMs + 1_000, () =>
       this.model.violate("planned stop", `${this.id} does not stop`),
     );
+  }
+
+  /** As `withPlannedMove` on another member, which may die at any moment. */
+  move(target: Member): void {
+    const { model, taskTerm: term } = this;
+    if (term === undefined || this.#move.untilMs > this.clock.monotonicMs()) return;
+    const request = (): void => {
+      if (this.taskTerm !== term) return;
+      this.#move = { term, untilMs: this.clock.monotonicMs() + LIMITS.moveMs };
+      this.#input({ kind: "move" });
+      if (model.random.chance(1, 20)) return;
+      if (isEnding(this.state)) return void this.clock.after(200, request);
+      if (this.instance?.stage === "running" || this.instance?.stage === "exited")
+        model.violate("planned stop", `${this.id} hands over before its instance has ended`);
+      model.transfer(target, () => this.clock.soon(end));
+    };
+    const end = (): void => {
+      this.#move = { term: 0, untilMs: 0 };
+      if (model.term === term) this.#input({ kind: "move failed" });
+    };
+    request();
   }
 
   exit(isSuccess: boolean, instance = this.instance): void {
     if (instance?.stage !== "running") return;
     instance.stage = "exited";
-    if (!instance.isSignalled && isSuccess) this.#mustStop = true;
+    const hasListened = instance.hasListened(this.clock.monotonicMs());
+    const mayEnd = hasListened || !this.model.knowsServer.has(this.id);
+    if (!instance.isSignalled && isSuccess && mayEnd) this.#mustStop = true;
     else if (!instance.isSignalled) this.#failedAtMs = this.clock.monotonicMs();
-    this.#input({ kind: "exited", exit: { isSuccess, text: "" } });
-    this.hasFailedRepeatedly ||= this.state.failures >= SUPERVISOR_LIMITS.failuresMax;
+    this.#input({ kind: "exited", exit: { isSuccess, hasListened, text: "" } });
     this.#later([0, 30, 500], () => {
       instance.stage = "gone";
       this.#input({ kind: "gone" });
@@ -121,6 +149,11 @@ class Member {
   #input(input: SupervisorInput): void {
     const step = { ...this.#reading(), effects: [] };
     stepSupervisor(step, input);
+    this.hasFailedRepeatedly ||= this.state.failures >= LIMITS.failuresMax;
+    if (input.kind === "observed" && step.effects.some(({ kind }) => kind === "failed"))
+      this.#checkRestart();
+    if (input.kind === "move" && step.effects.some(({ kind }) => kind === "fence"))
+      this.model.violate("planned stop", `a move fences the instance of ${this.id}`);
     const deadlineMs = deadlineOf(this.state);
     this.#cancelTimeout?.();
     if (deadlineMs !== undefined)
@@ -130,14 +163,45 @@ class Member {
     for (const effect of step.effects) this.#perform(effect);
   }
 
+  #checkRestart(): void {
+    const instance = this.instance as ModelInstance;
+    const isSlow = instance.startMs >= LIMITS.startMs;
+    const isFaulty = isSlow || instance.isStalled(this.clock.monotonicMs()) || instance.isDefective;
+    if (this.model.isWorker || !isFaulty)
+      this.model.violate("needless restart", `${this.id} restarts an instance that works`);
+  }
+
+  #observeLater(instance: ModelInstance): void {
+    this.clock.after(LIMITS.observation.intervalMsMax, () => {
+      if (instance.stage !== "running") return;
+      const defect = this.hasLostGuard ? { cause: "deleted", isOfMember: true } : undefined;
+      const observation = { ...instance.observe(this.clock.monotonicMs()), defect };
+      this.#input({ kind: "observed", observation });
+      this.#observeLater(instance);
+    });
+  }
+
+  #prepare(): void {
+    if (this.#isPreparing) this.model.violate("overlap", `${this.id} prepares twice`);
+    this.#isPreparing = true;
+    this.model.starts += 1;
+    this.#later([0, 0, 700], () => {
+      this.#isPreparing = false;
+      const failure = this.defect === "failed preparation" ? "no space" : undefined;
+      this.#input({ kind: "prepared", failure });
+    });
+  }
+
   #reading() {
     return { state: this.state, options: OPTIONS, nowMs: this.clock.monotonicMs() };
   }
 
   #perform(effect: SupervisorEffect): void {
     const { model } = this;
-    const instance = this.instance as Instance;
-    if (effect.kind === "start") this.#start(effect.mandate.term);
+    const instance = this.instance as ModelInstance;
+    if (effect.kind === "prepare") this.#prepare();
+    else if (effect.kind === "remember server") model.knowsServer.add(this.id);
+    else if (effect.kind === "start") this.#start(effect.mandate.term);
     else if (effect.kind === "signal") {
       instance.isSignalled = true;
       if (effect.signal === "SIGKILL" || model.random.chance(3, 4))
@@ -163,10 +227,10 @@ class Member {
     }
   }
 
-  #suspend(instance: Instance): void {
+  #suspend(instance: ModelInstance): void {
     instance.isSuspended = true;
     const count = ++this.#suspensions;
-    this.clock.after(SUPERVISOR_LIMITS.suspensionMsMax + 10, () => {
+    this.clock.after(LIMITS.suspensionMsMax + 10, () => {
       if (instance.isSuspended && count === this.#suspensions)
         this.model.violate("availability", `the instance of ${this.id} stays suspended`);
     });
@@ -179,28 +243,27 @@ class Member {
     if (term === undefined || term !== this.taskTerm)
       model.violate("write order", `${this.id} starts without the fence of its leader task`);
     if (this.#mustStop) model.violate("planned stop", `${this.id} starts while it stops`);
-    if (this.clock.monotonicMs() - this.#failedAtMs < SUPERVISOR_LIMITS.restartMsMin)
+    if (this.clock.monotonicMs() - this.#failedAtMs < LIMITS.restartMsMin)
       model.violate("needless restart", `${this.id} restarts without backoff`);
-    const instance: Instance = {
-      term,
-      stage: "running",
-      isSignalled: false,
-      isFenced: false,
-      isSuspended: false,
-    };
+    const nowMs = this.clock.monotonicMs();
+    if (term === this.#move.term && nowMs < this.#move.untilMs)
+      model.violate("planned stop", `${this.id} starts during a move`);
+    const { defect } = this;
+    const instance = new ModelInstance(term, model.startMs, defect, nowMs, model.random);
     this.instance = instance;
-    model.starts += 1;
-    if (this.isBroken) this.#later([10, 300, 15_000], () => this.exit(false, instance));
+    this.#observeLater(instance);
+    if (defect === "crash") this.#later([10, 300, 5_000], () => this.exit(false, instance));
+    if (defect === "late crash") this.#later([15_000, 61_000], () => this.exit(false, instance));
+    if (defect === "early success") this.#later([10, 300], () => this.exit(true, instance));
   }
 
   /** Each member responds at a different time, so the reports may contradict each other. */
   #surveyLater(): void {
     const { model, clock } = this;
-    const { surveyMs, surveyTimeoutMs } = SUPERVISOR_LIMITS;
-    clock.after(surveyMs, () => {
-      if (this.state.mandate !== undefined) return this.#surveyLater();
+    clock.after(LIMITS.surveyMs, () => {
+      if (this.state.mandate !== undefined && this.state.hasListened) return this.#surveyLater();
       const reports = new Map<string, Report | undefined>();
-      const durationMs = model.isFaulty ? model.random.between(2, surveyTimeoutMs) : 0;
+      const durationMs = model.isFaulty ? model.random.between(2, REPORT_TIMEOUT_MS) : 0;
       for (const peer of model.members.values()) {
         if (peer === this || (model.isFaulty && model.random.chance(1, 10))) continue;
         const respond = () =>
@@ -221,6 +284,11 @@ class Model {
   readonly random;
   readonly members = new Map<string, Member>();
   readonly withoutCommand = new Set<string>();
+  /** The members that have stored that the application listens. */
+  readonly knowsServer = new Set<string>();
+  readonly isWorker: boolean;
+  /** How long the application needs to listen. A slow one exceeds the first two timeouts. */
+  readonly startMs: number;
   readonly violations: { invariant: string; detail: string }[] = [];
   isFaulty = true;
   starts = 0;
@@ -233,6 +301,11 @@ class Model {
     Object.assign(this.time.trace, { note: () => {} });
     const ids = layout === "raft" && random.chance(1, 5) ? [..."abcde"] : MEMBERS[layout];
     for (const id of ids) if (random.chance(1, 5)) this.withoutCommand.add(id);
+    this.isWorker = random.chance(1, 6);
+    this.startMs = this.isWorker ? Infinity : random.pick([0, 0, 500, 3_000, 20_000]);
+    const witness = ids.find((id) => !this.withoutCommand.has(id));
+    for (const id of this.isWorker ? [] : ids)
+      if (id === witness || random.chance(1, 2)) this.knowsServer.add(id);
     for (const id of ids) this.members.set(id, new Member(this, id));
   }
 
@@ -255,7 +328,8 @@ class Model {
     if (member === this.#leader) this.#electLater();
     this.time.after(this.random.pick([100, 5_000]), () => {
       const next = new Member(this, member.id);
-      next.isBroken = member.isBroken;
+      next.defect = member.defect;
+      next.hasLostGuard = member.hasLostGuard;
       next.known = { term: this.term, leaderId: this.#leader?.id ?? null };
       this.members.set(member.id, next);
     });
@@ -273,13 +347,16 @@ class Model {
     this.#advance(QUIET_MS);
     if (this.term !== term) this.violate("rotation", "the leader keeps changing");
     const all = [...this.members.values()];
-    const usable = all.filter((one) => one.isVoter && one.hasCommand);
+    const usable = all.filter((one) => one.isVoter && one.hasCommand && !one.hasLostGuard);
     const serving = all.filter((one) => one.isServing && !one.isBroken);
     if (usable.some((one) => !one.isBroken && !one.hasFailedRepeatedly) && serving.length !== 1)
       this.violate("availability", `${serving.length} instances serve`);
     if (serving.length > 0 && this.starts !== starts)
       this.violate("needless restart", "a working instance was restarted");
-    if (this.#leader?.hasCommand && this.#leader.isBroken && this.starts === starts)
+    // The timeout of a start that never ends has doubled beyond the length of a run.
+    const { hasCommand, hasLostGuard, defect = "no listener", state } = this.#leader ?? {};
+    const restarts = hasCommand && !hasLostGuard && defect !== "no listener";
+    if (restarts && (state?.startExpiries ?? 0) < 4 && this.starts === starts)
       this.violate("availability", "a failing command is no longer restarted");
     if (usable.length > 0 && !this.#leader?.hasCommand)
       this.violate("availability", "the leader has no command");
@@ -291,16 +368,27 @@ class Model {
     const member = (random.chance(2, 3) && this.#leader) || random.pick(all);
     if (!member.isUp) return;
     const fail = (broken: readonly Member[]) => {
-      for (const one of broken) one.isBroken = true;
+      const defect = random.pick(this.isWorker ? DEFECTS.slice(0, 2) : DEFECTS);
+      for (const one of broken) one.defect = defect;
       for (const one of broken) if (one.isUp) one.exit(false);
     };
+    const nowMs = member.clock.monotonicMs();
+    // A worker that computes is blocked too, and only reported.
+    const stall = random.pick(["hangsAtMs", "checkFailsAtMs"]);
     random.pick([
+      () => !this.isWorker && Object.assign(member.instance ?? {}, { [stall]: nowMs }),
+      () => member.instance?.load(nowMs, 10 * LIMITS.hangMs),
+      () => member.move(random.pick(all.filter((one) => one.isVoter))),
+      () => Object.assign(member, { hasLostGuard: random.chance(1, 2) }),
       () => this.restart(member),
       () => member.stop(),
       () => member.exit(random.chance(1, 4)),
       () => fail([member]),
       () => fail(random.chance(1, 3) ? all : [member]),
-      () => Object.assign(member, { isBroken: false }),
+      () => {
+        member.defect = undefined;
+        if (member.instance?.isDefective) member.exit(false);
+      },
       () => this.#electLater(),
       () => this.#loseLease(member),
     ])();

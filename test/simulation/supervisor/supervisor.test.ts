@@ -11,15 +11,19 @@ const COUNT = runsOf(96);
 /** A change of timing shifts the seed that exposes a planted bug. */
 const SEARCH_SEEDS = 100;
 
-it.each(LAYOUTS)("RN-1 RN-2 RN-3 RN-4 RN-5 RN-8 one instance keeps serving: %s", async (layout) => {
-  const found = [];
-  for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
-    const fault = FAULT_NAMES[(seed + 4 * LAYOUTS.indexOf(layout)) % FAULT_NAMES.length];
-    const violations = await runSeed(layout, seed, fault).catch((error) => [`${error}`]);
-    if (violations.length > 0) found.push(`seed ${seed}, ${fault}: ${JSON.stringify(violations)}`);
-  }
-  expect(found, "SIM_TRACE=1 prints the events of a seed").toEqual([]);
-});
+it.each(LAYOUTS)(
+  "RN-1 RN-2 RN-3 RN-4 RN-5 RN-8 RN-9 RN-11 one instance keeps serving: %s",
+  async (layout) => {
+    const found = [];
+    for (let seed = FIRST; seed < FIRST + COUNT; seed += 1) {
+      const fault = FAULT_NAMES[(seed + 4 * LAYOUTS.indexOf(layout)) % FAULT_NAMES.length];
+      const violations = await runSeed(layout, seed, fault).catch((error) => [`${error}`]);
+      if (violations.length > 0)
+        found.push(`seed ${seed}, ${fault}: ${JSON.stringify(violations)}`);
+    }
+    expect(found, "SIM_TRACE=1 prints the events of a seed").toEqual([]);
+  },
+);
 
 it.each([
   {

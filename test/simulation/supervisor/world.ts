@@ -1,3 +1,4 @@
+import { expectSupervisors } from "../../../pkg/replication/client/cluster-application.js";
 import { delay, type Logger } from "../../../pkg/runtime/index.js";
 import type { SeededRandom } from "../../../pkg/simulation/index.js";
 import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
@@ -20,6 +21,7 @@ export type Invariant =
 
 const SCHEMA = "CREATE TABLE writes (n INTEGER PRIMARY KEY, id INTEGER UNIQUE, instance INTEGER)";
 export const STOP_TIMEOUT_MS = 3_000;
+export const HANG_TIMEOUT_MS = 2_000;
 /** Writes are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;
 
@@ -59,16 +61,21 @@ export class Machine {
       ...runtime,
       node: { replicator, whileLeader: (task) => tasks.add(task) },
       instances,
-      stopTimeoutMs: STOP_TIMEOUT_MS,
+      settings: { stopTimeoutMs: STOP_TIMEOUT_MS, hangTimeoutMs: HANG_TIMEOUT_MS, port: 8080 },
       hasAutomaticFailover: true,
-      start: (term) => {
-        for (const other of world.instances) {
-          const isSuspended = other.machine.isSuspended || other.suspension !== undefined;
-          const isActive = instances === "one" && !other.isSignalled && !isSuspended;
-          if (other.isAlive && (isActive || other.machine === this))
-            world.violate("overlap", `${this.name} starts beside ${other.machine.name}`);
-        }
-        return new SimInstance(world, this, term);
+      launcher: {
+        hasListened: false,
+        rememberServer: () => {},
+        prepare: async () => {},
+        start: (term) => {
+          for (const other of world.instances) {
+            const isSuspended = other.machine.isSuspended || other.suspension !== undefined;
+            const isActive = instances === "one" && !other.isSignalled && !isSuspended;
+            if (other.isAlive && (isActive || other.machine === this))
+              world.violate("overlap", `${this.name} starts beside ${other.machine.name}`);
+          }
+          return new SimInstance(world, this, term);
+        },
       },
     });
     this.closed = this.supervisor.stopped.then(async () => {
@@ -81,13 +88,14 @@ export class Machine {
   /** Starts a new process, with a supervisor if the last had one. */
   async restart(): Promise<void> {
     await this.member.start();
+    expectSupervisors(this.member.replicator);
     if (this.supervisor !== undefined) this.supervise();
   }
 
   async problems(): Promise<string[]> {
     const { problems = [] } = await this.member.replicator.health();
     return problems
-      .filter(({ code }) => code.startsWith("application_"))
+      .filter(({ code }) => code.startsWith("application_") && code !== "application_down")
       .map(({ code, severity }) => `${code} ${severity}`);
   }
 }
@@ -110,6 +118,7 @@ export class World {
   private constructor(readonly cluster: SqliteCluster) {
     this.random = cluster.world.random.fork("supervisor");
     this.machines = cluster.members.map((member) => new Machine(this, member));
+    for (const { replicator } of cluster.members) expectSupervisors(replicator);
   }
 
   static async start(layout: Layout, seed: number): Promise<World> {

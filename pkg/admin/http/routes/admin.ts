@@ -13,6 +13,7 @@ import { sendJson } from "../response.js";
 import { openStream } from "../response-stream.js";
 import { addRoute } from "../route.js";
 import { ANY, object, string, WRITE_HEADERS } from "../schemas.js";
+import { applicationReports, withApplication } from "./application-body.js";
 import { clusterStatus, members, problemsBody, raftState, replicationLag } from "./health-body.js";
 
 const READ_ROUTE = { method: "GET", role: "monitor", responses: { 200: ANY } } as const;
@@ -44,11 +45,13 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
   const health = () => service.health();
   const cluster = () => service.clusterHealth();
   const status = async () => {
-    const ofLeader = await cluster();
-    const problems = problemsBody(clusterProblems(await health(), [ofLeader]));
+    const [ofLeader, application] = await Promise.all([cluster(), service.clusterApplication()]);
+    const own = await health();
+    const ofMembers = clusterProblems(own, applicationReports(application), []);
+    const problems = problemsBody(clusterProblems({ ...own, problems: ofMembers }, [ofLeader]));
     const body = { ...clusterStatus(ofLeader), problems };
     const withUrls = body.members.map((one) => ({ ...one, http: context.httpOf(one.id) ?? null }));
-    return { ...body, members: withUrls };
+    return withApplication({ ...body, members: withUrls }, application);
   };
   addStatusRoute("/cluster/status", "Leader, members, term, commit index", status);
   addStatusRoute("/admin/cluster/status", "Leader, members, term, commit index", status);
@@ -134,10 +137,14 @@ function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): voi
     summary: "Health of all members; 503 if one is unhealthy or there is no leader",
     responses: { 200: ANY, 503: ANY },
     handle: async ({ reply }) => {
-      const clusterHealth = await context.service.clusterHealth();
+      const [clusterHealth, application] = await Promise.all([
+        context.service.clusterHealth(),
+        context.service.clusterApplication(),
+      ]);
       const all = members(clusterHealth);
-      const healthy = clusterHealth.leaderId !== null && all.every((member) => member.healthy);
-      sendJson(reply, healthy ? 200 : 503, { healthy, members: all });
+      const isUp = clusterHealth.leaderId !== null && application?.isServing !== false;
+      const healthy = isUp && all.every((member) => member.healthy);
+      sendJson(reply, healthy ? 200 : 503, withApplication({ healthy, members: all }, application));
     },
   });
 }

@@ -1,9 +1,10 @@
 /** Warns when the application writes a database other than the replicated one. */
 
-import { statSync } from "node:fs";
+import { createHash } from "node:crypto";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { afterIfRunning, writeStandardError } from "../../../runtime/node/host-process.js";
 import { loadSettings } from "../../settings/load-settings.js";
+import { recordFact, stampOf } from "../instance-record.js";
 import { fromStartDirectory } from "../start-directory.js";
 
 const FIRST_CHECK_MS = 250;
@@ -11,6 +12,7 @@ const CHECK_MS_MAX = 10_000;
 /** An application may have a file for each of its users. */
 const WATCHED_MAX = 100;
 const WARNINGS_MAX = 10;
+const RECORDED_MAX = 20;
 
 /** The stamp of each file at its open; null once it has been reported. */
 const watched = new Map<string, string | null>();
@@ -23,7 +25,10 @@ export function watchOtherFile(file: string): void {
   if (watched.size === 0) process.on("exit", checkAll);
   const [oldest = ""] = [...watched].find(([, stamp]) => stamp !== null) ?? [];
   if (watched.size >= WATCHED_MAX && !check(oldest)) watched.delete(oldest);
-  watched.set(file, stampOf(file));
+  const stamp = stampOf(file);
+  watched.set(file, stamp);
+  if (watched.size <= RECORDED_MAX && !process.env.NORNIC_SQLITE_OPENED)
+    recordFact(`other-${createHash("sha256").update(file).digest("hex")}`, { file, stamp });
   const checkAfter = (delayMs: number): void =>
     afterIfRunning(delayMs, () => {
       if (watched.get(file) && !check(file)) checkAfter(Math.min(2 * delayMs, CHECK_MS_MAX));
@@ -47,19 +52,6 @@ function check(file: string): boolean {
       `nornic-replication: Warning: ${file} was written, but is not replicated, so its data stays on this machine. If that is intended, list it in NORNICDB_SQLITE_LOCAL_FILES${last}\n`,
     );
   return true;
-}
-
-/** An open alone creates files of 0 bytes at most. */
-function stampOf(file: string): string {
-  const stamps = [file, `${file}-wal`].map((one) => {
-    try {
-      const { size, mtimeMs } = statSync(one);
-      return size > 0 ? `${size} ${mtimeMs}` : "";
-    } catch {
-      return "";
-    }
-  });
-  return stamps.join();
 }
 
 function mayStayLocal(file: string): boolean {

@@ -4,6 +4,7 @@ import path from "node:path";
 import type { ExtendAdmin } from "../../../admin/admin-listener.js";
 import type { Config } from "../../../config/index.js";
 import { sqliteFile } from "../../../data-dir/layout.js";
+import { expectSupervisors } from "../../../replication/client/cluster-application.js";
 import { threadProgram } from "../../../runtime/node/threads.js";
 import type { CheckedDefinition } from "../../../sqlite/api/definition.js";
 import type { SqliteHandle } from "../../../sqlite/api/types.js";
@@ -87,6 +88,7 @@ export async function openInThisThread(
           config.cluster.maxLagEntries !== null || Boolean(config.cluster.maxStalenessMs),
         commitTimeoutMs: config.logKeeping.commitTimeoutMs,
       };
+      expectSupervisors(replicator);
       const node = await createNode(deps, config, options.metrics);
       transactions = new Transactions(node, system);
       openLocalSql = async () => (await import("./local-sql.js")).serveLocalSql(node, deps, config);

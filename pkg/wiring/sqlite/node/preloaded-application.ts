@@ -1,5 +1,9 @@
-import type { ApplicationStatus } from "../../../replication/client/application-status.js";
-import { isListening } from "../../../runtime/node/listening-port.js";
+import {
+  type ApplicationStatus,
+  BLOCKED_MS,
+  blockedText,
+} from "../../../replication/client/application-status.js";
+import { PortWatch, portOf } from "../../../runtime/node/listening-port.js";
 import { systemTimers } from "../../../runtime/node/time.js";
 import { delay } from "../../../runtime/time.js";
 import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
@@ -16,14 +20,20 @@ export function preloadedApplication(
   isOpen: () => boolean,
   isTrial: boolean,
 ): () => ApplicationStatus {
-  // Some frameworks also accept the path of a socket in PORT.
-  const port = Number(process.env.PORT);
-  let awaitsPort = !isTrial && Number.isInteger(port) && port > 0 && port < 2 ** 16;
-  const watchPort = async (): Promise<void> => {
-    while (isOpen() && !(await isListening(port))) await delay(systemTimers, PORT_POLL_MS);
+  const port = isTrial ? undefined : portOf(process.env.PORT);
+  let awaitsPort = port !== undefined;
+  const awaitListener = async (watch: PortWatch): Promise<void> => {
+    while (isOpen()) {
+      const found = await watch.find();
+      // With `node:cluster`, the socket belongs to a primary process that is no client.
+      const hasServer = clients.list().some(({ isListening }) => isListening);
+      if (found !== undefined && (found.isOwn !== false || hasServer)) break;
+      await delay(systemTimers, PORT_POLL_MS);
+    }
     awaitsPort = false;
   };
-  if (awaitsPort) void watchPort();
+  const pids = (): number[] => [process.pid, ...clients.list().map(({ pid }) => pid)];
+  if (port !== undefined) void awaitListener(new PortWatch(port, pids));
   return () => {
     if (awaitsPort)
       return {
@@ -34,6 +44,8 @@ export function preloadedApplication(
     const all = clients.list();
     const servers = all.filter((one) => one.isListening);
     const judged = servers.length > 0 ? servers : all.filter(({ pid }) => pid === process.pid);
-    return { state: "running", blockedMs: Math.max(0, ...judged.map((one) => one.blockedMs)) };
+    const blockedMs = Math.max(0, ...judged.map((one) => one.blockedMs));
+    if (blockedMs >= BLOCKED_MS) return { state: "blocked", cause: blockedText(blockedMs) };
+    return { state: "serving" };
   };
 }

@@ -1,12 +1,18 @@
-/** Warns if a preloaded application does not open the replicated file, as with a mistyped path. */
+/**
+ * Warns if a preloaded application does not open the replicated file, as with a mistyped path. One
+ * process of a command cannot know what the others do, so `run` judges its instance from their record.
+ */
 
 import { subscribe } from "node:diagnostics_channel";
 import { statSync } from "node:fs";
+import type { Server } from "node:net";
 import {
   afterIfRunning,
   processStartMs,
   writeStandardError,
 } from "../../../../runtime/node/host-process.js";
+import { supervisedNode } from "../../client-variables.js";
+import { RECORD_VARIABLE, recordFact } from "../../instance-record.js";
 import { fromStartDirectory } from "../../start-directory.js";
 
 const WAIT_MS = 30_000;
@@ -18,6 +24,7 @@ const seen = { hasDriver: false, hasListened: false, hasChildren: false };
 /** Sets a variable that children inherit, because they need not open the file too. */
 export function recordReplicatedOpen(): void {
   process.env.NORNIC_SQLITE_OPENED = "1";
+  recordFact("opened");
 }
 
 export function recordOtherOpen(file: string): void {
@@ -26,6 +33,7 @@ export function recordOtherOpen(file: string): void {
 
 export function recordDriver(): void {
   seen.hasDriver = true;
+  recordFact("driver");
 }
 
 export function recordListening(): void {
@@ -33,6 +41,21 @@ export function recordListening(): void {
 }
 
 export function warnUnlessOpened(): void {
+  if (process.env[RECORD_VARIABLE]) recordListeners();
+  else warnAtTimeoutOrExit();
+}
+
+function recordListeners(): void {
+  const port = Number(process.env.PORT);
+  subscribe("tracing:net.server.listen:asyncEnd", (message) => {
+    const address = (message as { readonly server: Server }).server.address();
+    if (typeof address === "string") return;
+    recordFact("listened");
+    if (address?.port === port) recordFact("port");
+  });
+}
+
+function warnAtTimeoutOrExit(): void {
   let hasWarned = false;
   for (const channel of ["child_process", "worker_threads"])
     subscribe(channel, () => {
@@ -53,6 +76,8 @@ export function warnUnlessOpened(): void {
 
 function isSuspect(): boolean {
   if (otherFiles.size > 0 || wasWrittenDirectly()) return true;
+  // A step of `run --once` may have nothing to do.
+  if (supervisedNode() !== undefined) return false;
   // A launcher such as npm leaves the file, and this warning, to its child.
   if (!seen.hasListened) return !seen.hasChildren;
   // A service that has loaded its driver may open the file at its first request.

@@ -1,0 +1,83 @@
+import { existsSync, statSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { FILES } from "../../pkg/data-dir/layout.js";
+import {
+  pathDefectIn,
+  reportStateProblems,
+  stateProblemsOf,
+} from "../../pkg/replication/client/state-problems.js";
+import { problemIf } from "../../pkg/replication/health/catalogue.js";
+import type { Logger } from "../../pkg/runtime/index.js";
+import type { Observation } from "../../pkg/supervisor/core/state.js";
+import type { Launcher } from "../../pkg/supervisor/instance.js";
+import type { ApplicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
+import type { RunOptions } from "./command-line.js";
+import { CommandInstance } from "./instance.js";
+import { InstanceFacts } from "./instance-facts.js";
+
+interface LauncherDeps {
+  readonly hosted: HostedNode;
+  readonly settings: ApplicationSettings;
+  readonly options: RunOptions;
+  readonly logger: Logger;
+  hasTables(): Promise<boolean>;
+}
+
+/** Starts the command of `run`, and keeps what this member knows of it in the data directory. */
+export class CommandLauncher implements Launcher {
+  /** The latest one. */
+  instance: CommandInstance | undefined;
+  readonly #deps: LauncherDeps;
+  readonly #file: string;
+  /** The path was defective before the instance started, and not just waiting for an adoption. */
+  #hadDefect = false;
+
+  constructor(deps: LauncherDeps) {
+    this.#deps = deps;
+    this.#file = deps.settings.definition.from ?? "";
+    reportStateProblems(deps.hosted.node.replicator, () =>
+      problemIf("application_unreplicated", this.instance?.unreplicatedWrites),
+    );
+  }
+
+  get hasListened(): boolean {
+    return existsSync(this.#local("application-listens"));
+  }
+
+  rememberServer(): void {
+    try {
+      writeFileSync(this.#local("application-listens"), "", { mode: 0o600 });
+    } catch {
+      // After a restart, this member learns it again from the others, or from its own instance.
+    }
+  }
+
+  async prepare(): Promise<void> {
+    this.#hadDefect = this.#defect() !== undefined && (await this.#deps.hasTables());
+  }
+
+  start(term: number | undefined): CommandInstance {
+    const { hosted, options, logger } = this.#deps;
+    const facts = new InstanceFacts(this.#local("instance"), this.#file);
+    const defect = (): Observation["defect"] => this.#defect();
+    this.instance = new CommandInstance(
+      { clients: hosted.clients, options, logger, facts, defect },
+      term,
+    );
+    return this.instance;
+  }
+
+  /** A file that the instance has written has data that no other member has, so the instance stays. */
+  #defect(): Observation["defect"] {
+    const cause = pathDefectIn(stateProblemsOf(this.#deps.hosted.node.replicator))?.cause;
+    if (cause === undefined) return undefined;
+    const isDeleted =
+      !existsSync(this.#file) || !statSync(this.#file, { throwIfNoEntry: false })?.size;
+    return { cause, isOfMember: this.#hadDefect || isDeleted };
+  }
+
+  #local(name: string): string {
+    return path.join(this.#deps.settings.config.dataDir, FILES.local, name);
+  }
+}

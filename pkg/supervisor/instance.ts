@@ -1,0 +1,32 @@
+import type { Exit, Observation, StopSignal } from "./core/state.js";
+
+/** One start of the application's command. Of its promises, only that of `settle` may reject. */
+export interface Instance {
+  /** Resolves when the first process has exited. */
+  readonly exited: Promise<Exit>;
+  /** Resolves after `exited`, when no process is left. */
+  readonly gone: Promise<void>;
+  signal(signal: StopSignal | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
+  /** Its `isWaiting` need not cover the cluster. */
+  observe(): Promise<Observation>;
+  /** Closes its sessions. Idempotent. */
+  fence(): void;
+  /**
+   * Called after `gone`. Fences it, and ends when none of its writes is in flight, also if it rejects.
+   * A rejection refuses a planned move.
+   */
+  settle(): Promise<void>;
+}
+
+/** Starts the instances of one member. `term` restricts their writes to its leadership in that term. */
+export interface Launcher {
+  /**
+   * Precedes each `start`. A rejection counts as a failure of the command.
+   * @param signal - aborts if no instance will start. The next preparation waits for this one.
+   */
+  prepare(term: number | undefined, signal: AbortSignal): Promise<void>;
+  start(term: number | undefined): Instance;
+  /** Whether the application has ever listened on `PORT`, as far as this member has stored it. */
+  readonly hasListened: boolean;
+  rememberServer(): void;
+}

@@ -1,0 +1,60 @@
+import { rmSync } from "node:fs";
+import { expect, it } from "vitest";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { SERVER, Server, servingFirst } from "../../harness/served.js";
+import { until } from "../../harness/until.js";
+
+async function deploy(mode: "raft" | "ha_standby", settings = {}, flags = []): Promise<Server[]> {
+  const servers = [];
+  for (const env of await clusterEnvironments(mode, settings))
+    servers.push(await Server.create(env));
+  for (const server of servers) server.run(SERVER, flags);
+  const [leader, ...others] = await servingFirst(servers);
+  for (const { current } of others) await current.prints("[application_standby]");
+  await until("all members are healthy", () => leader.passes("/cluster/health"));
+  return [leader, ...others];
+}
+
+const gaugeOf = async (server: Server) =>
+  /^nornicdb_application_serving (\d)$/m.exec(await (await server.admin("/metrics")).text())?.[1];
+
+it("every member shows where the application serves, or why it does not", async () => {
+  const [leader, follower] = await deploy("raft");
+  expect(await follower.ctl("wait")).toMatch(/^exit 0/);
+  expect(await follower.ctl("status")).toMatch(
+    new RegExp(`^exit 0\n.*application +serves on ${leader.id}\n.* serving$`, "ms"),
+  );
+  expect([await gaugeOf(leader), await gaugeOf(follower)]).toEqual(["1", "0"]);
+
+  leader.request("/hang").catch(() => {});
+  await until("the cluster is unhealthy", async () => !(await follower.passes("/cluster/health")));
+  const blocked = `does not serve on ${leader.id}: the application's event loop has been blocked`;
+  const isReported = async () => (await (await follower.admin("/health")).text()).includes(blocked);
+  await until("the follower has the problem", isReported);
+  for (const args of [["status"], ["doctor"], ["wait", "--timeout", "1s"]])
+    expect(await follower.ctl(...args)).toMatch(new RegExp(`^exit 2\n.*${blocked}`, "s"));
+  expect([await gaugeOf(leader), await follower.passes("/readyz")]).toEqual(["0", true]);
+});
+
+it("RN-11 a switchover lets the application finish, and a mistaken one leaves it running", async () => {
+  const settings = { DRAIN_MS: "2500", NORNICDB_CLUSTER_HA_SYNC_MODE: "semi_sync" };
+  const [primary, standby] = await deploy("ha_standby", settings);
+  expect(await standby.ctl("switchover", "nobody")).not.toMatch(/^exit 0/);
+  expect(primary.current.err).not.toContain("application_moving");
+  expect(await standby.ctl("switchover")).toMatch(/^exit 0/);
+  expect(primary.current.lines).toContain("drained");
+  await standby.serves();
+  expect(await standby.query("SELECT v FROM visits")).toEqual(["farewell"]);
+  expect(primary.current.err).not.toMatch(/application_(deposed|killed|failed)/);
+});
+
+it("RN-10 a member without its guard file gives up the leadership, and is refused as a successor", async () => {
+  const [former, ...others] = await deploy("raft");
+  rmSync(former.at("app.db"));
+  expect(await former.passes("/serving")).toBe(false);
+  const [leader] = await servingFirst(others);
+  const isKnown = async () => (await leader.ctl("status")).includes(`(reported by ${former.id})`);
+  await until("the leader reports the defect", isKnown);
+  expect(await leader.ctl("transfer-leader", former.id)).toMatch(/^exit 1\n.*was deleted/s);
+  expect([await leader.passes("/serving"), leader.starts]).toEqual([true, 1]);
+});
