@@ -6,6 +6,7 @@ import { createMissingFile } from "../wiring/sqlite/application/preload/missing-
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
 import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.js";
 import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.js";
+import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.js";
 import { warnUnlessOpened } from "../wiring/sqlite/application/preload/unopened-file.js";
 import { exportStartDirectory } from "../wiring/sqlite/start-directory.js";
 
@@ -13,6 +14,7 @@ import { exportStartDirectory } from "../wiring/sqlite/start-directory.js";
 if (!isOwnProgram()) {
   exportStartDirectory();
   substituteDrivers();
+  substituteNodeSqlite();
   guardAddons();
   if (isMainThread) {
     createMissingFile();

@@ -30,7 +30,7 @@ export class NodeChannel {
     this.#callsLeft -= 1;
     if (this.#callsLeft === 0) this.#open("sessions");
     // The link must know every handle, and when to stop.
-    const isForLink = method === "open" || method === "stop";
+    const isForLink = method === "open" || method === "close" || method === "stop";
     const pipe = isForLink ? undefined : this.#pipes.get("sessions");
     return (pipe && callThrough(pipe, call)) ?? this.#deps.client.sendBlocking(DRIVERS, ...call);
   }

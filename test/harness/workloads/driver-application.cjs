@@ -11,7 +11,7 @@ for (let call = 0; call < 25; call += 1) db.pragma("busy_timeout");
 function run(sql, values) {
   try {
     const statement = db.prepare(sql);
-    return { rows: statement.reader ? statement.all(values) : (statement.run(values), []) };
+    return { rows: statement.reader ? statement.all(values) : [statement.run(values)] };
   } catch (error) {
     const { code, message, outcome = "not_applied" } = error.cause ?? error;
     return { error: { code, message, outcome } };

@@ -99,7 +99,52 @@ async function sqlite3({ Database }, file, steps) {
   return trace.map(show);
 }
 
-const TRACES = { "better-sqlite3": betterSqlite3, sqlite3 };
+function nodeSqlite({ DatabaseSync }, file, steps) {
+  return traceBlocking(() => new DatabaseSync(file), steps, {
+    transaction: inSavepoint,
+    isInTransaction: (db) => db.isTransaction,
+    perform(db, { statement: { sql, args }, method, mode }) {
+      if (method === "exec") return db.exec(sql);
+      const prepared = db.prepare(sql);
+      if (mode) prepared[mode](mode !== "setAllowBareNamedParameters");
+      const result = prepared[method](...args);
+      // Their order differs between versions.
+      if (method === "run") return [result.changes, result.lastInsertRowid];
+      return [method === "iterate" ? [...result] : result, prepared.sourceSQL];
+    },
+  });
+}
+
+function libsql(Database, file, steps) {
+  return traceBlocking(() => new Database(file), steps, {
+    transaction: inSavepoint,
+    isInTransaction: (db) => db.inTransaction,
+    perform(db, { statement: { sql, args }, method, mode }) {
+      if (method === "exec") return db.exec(sql);
+      const prepared = db.prepare(sql);
+      if (mode) prepared[mode]();
+      // The real `run()` leaves a statement that returns rows unfinished, with its locks.
+      const result = prepared[method === "run" && prepared.reader ? "all" : method](...args);
+      for (const timed of [result, result?._metadata])
+        if (timed?.duration !== undefined) timed.duration = typeof timed.duration;
+      return [prepared.reader, method === "iterate" ? [...result] : result];
+    },
+  });
+}
+
+function inSavepoint(db, body) {
+  db.exec("SAVEPOINT wrapper");
+  try {
+    body();
+  } catch (error) {
+    if (!(db.inTransaction ?? db.isTransaction)) throw error;
+    db.exec("ROLLBACK TO wrapper; RELEASE wrapper");
+    throw error;
+  }
+  db.exec("RELEASE wrapper");
+}
+
+const TRACES = { "better-sqlite3": betterSqlite3, sqlite3, "node:sqlite": nodeSqlite, libsql };
 module.exports = { TRACES };
 
 async function main(driver, file, stepsFile, resultFile) {

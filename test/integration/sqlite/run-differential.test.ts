@@ -3,29 +3,42 @@
 import { expect, it } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
 import { repeated } from "../../support/lane-sampling.js";
-import { SEED } from "../../support/sqlite/driver-steps.js";
-import { tracedMembers } from "../../support/sqlite/traced-cluster.js";
+import { type DriverName, SEED } from "../../support/sqlite/driver-steps.js";
+import { NODE_SQLITE_VERSIONS, runtimeOf } from "../../support/sqlite/runtimes.js";
+import { type TracedMember, tracedMembers } from "../../support/sqlite/traced-cluster.js";
+
+/** Compares a driver on a leader and on a follower, with a new seed for each. */
+async function compare(driver: DriverName, leader: TracedMember, follower: TracedMember) {
+  await leader.lead();
+  for (const [role, member] of Object.entries({ leader, follower })) {
+    const label = `${driver} on a ${role} ${member.hasPipes ? "with" : "without"} pipes`;
+    const seed = SEED + (role === "leader" ? 0 : 1) + (member.hasPipes ? 0 : 2);
+    const hasPipes = member.hasPipes && driver !== "sqlite3";
+    expect(await member.compare(driver, seed, label), label).toBe(hasPipes ? 2 : 0);
+  }
+}
 
 it(
-  "each driver equals its original on a leader and a follower, with and without pipes",
+  "better-sqlite3, sqlite3 and libsql equal their originals, with and without pipes",
   requires("linux", "node-sqlite3"),
   async () => {
     const [piped, , plain] = await tracedMembers();
-    let seed = SEED;
-    for (const leader of [piped, plain]) {
-      await leader.lead();
-      for (const member of [piped, plain]) {
-        const place = `${member === leader ? "leader" : "follower"} ${member.hasPipes ? "with" : "without"} pipes`;
-        const pipes = await member.compare(
-          "better-sqlite3",
-          seed++,
-          `better-sqlite3 on a ${place}`,
-        );
-        expect(pipes, place).toBe(member.hasPipes ? 2 : 0);
-        // It never uses a pipe.
-        if (repeated(member.hasPipes, true))
-          await member.compare("sqlite3", seed++, `sqlite3 on a ${place}`);
-      }
-    }
+    const drivers = ["better-sqlite3", "sqlite3", "libsql"] as const;
+    for (const driver of drivers) await compare(driver, piped, plain);
+    // The others send the same calls, or never use a pipe.
+    for (const driver of repeated(drivers.slice(0, 1), drivers))
+      await compare(driver, plain, piped);
   },
 );
+
+for (const version of NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))) {
+  it(
+    `node:sqlite equals its original on Node.js ${version}`,
+    requires("linux", `node-${version}`),
+    async () => {
+      const [piped, other, plain] = await tracedMembers(runtimeOf(version));
+      await compare("node:sqlite", piped, other);
+      if (repeated(false, true)) await compare("node:sqlite", plain, other);
+    },
+  );
+}

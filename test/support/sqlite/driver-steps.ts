@@ -57,6 +57,8 @@ const STATEMENTS = [
   anyOf("SELEC 1 | SELECT nothing_here FROM p | DELETE FROM missing | SELECT 1; SELECT 2"),
 ];
 
+const wrapper = oneOf("none", "none", "none", "commit", "throw");
+
 const STEPS = {
   "better-sqlite3": fc.record({
     statement: fc.oneof(
@@ -66,8 +68,49 @@ const STEPS = {
     ),
     method: oneOf("run", "get", "all", "iterate", "bind", "columns", "exec"),
     mode: oneOf("safeIntegers", "pluck", "raw", "expand", undefined),
-    wrapper: oneOf("none", "none", "none", "commit", "throw"),
+    wrapper,
   }),
+  "node:sqlite": fc
+    .record({
+      statement: fc.oneof(
+        ...STATEMENTS,
+        call("REPLACE INTO p VALUES (?, ?, ?) RETURNING *", key, value, value),
+        call(
+          "INSERT INTO p (v, t) VALUES (@a, :b)",
+          fc.oneof(named("a", "b"), named("@a", ":b"), named("a"), named("a", "c"), value),
+        ),
+        call("SELECT :a AS x, ? AS y, $a AS z", fc.oneof(named(":a", "$a"), named("a")), value),
+        call("SELECT ?2, typeof(?1)", value, value),
+      ),
+      method: oneOf("run", "get", "all", "iterate", "columns", "exec"),
+      mode: oneOf(
+        "setReadBigInts",
+        "setReturnArrays",
+        "setAllowBareNamedParameters",
+        "setAllowUnknownNamedParameters",
+        undefined,
+        undefined,
+      ),
+      wrapper,
+    })
+    // The original also fails for a large integer in a column that a later one of its name hides.
+    .filter(
+      ({ statement, mode }) => !statement.sql.includes("p.v, c.v") || /Big|Arrays/.test(`${mode}`),
+    ),
+  libsql: fc
+    .record({
+      statement: fc.oneof(
+        ...STATEMENTS,
+        call("INSERT INTO p (v, t) VALUES (@a, :b)", fc.oneof(named("a", "b"), named("a"))),
+        call("SELECT :a AS x, ? AS y, $a AS z", value, value, value),
+        call("SELECT ?2, typeof(?1)", fc.oneof(named("1", "2"), fc.tuple(value, value))),
+      ),
+      method: oneOf("run", "get", "all", "iterate", "columns", "exec"),
+      mode: oneOf("safeIntegers", "pluck", "raw", undefined, undefined),
+      wrapper,
+    })
+    // The real addon panics at a boolean.
+    .filter(({ statement }) => !fc.stringify(statement.args).includes("true")),
   sqlite3: fc
     .record({
       statement: fc.oneof(

@@ -11,7 +11,7 @@ export function guardReplaced(file: string): string {
 }
 
 export function notAdopted(file: string): string {
-  return `a program has written ${file} without the preload, and the replicated database is empty: run the application with the preload and better-sqlite3 or sqlite3, whose next open adopts the file`;
+  return `a program has written ${file} without the preload, and the replicated database is empty: run the application with the preload and a driver that it replaces, whose next open adopts the file`;
 }
 
 export function createdPastPreload(file: string): string {

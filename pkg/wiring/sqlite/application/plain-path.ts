@@ -21,7 +21,7 @@ export function refuseIfReplicated(filename: string, fork?: string): void {
   const cause =
     fork === undefined
       ? "this copy of the driver was loaded past the preload, by a loader or from a bundle: compile the application first, mark the driver as external, or import nornic-replication/better-sqlite3 or nornic-replication/sqlite3"
-      : `the driver ${fork} is not supported: open this file with better-sqlite3 or sqlite3`;
+      : `the driver ${fork} is not supported: open this file with better-sqlite3, sqlite3, node:sqlite or libsql 0.5`;
   throw new SqliteError("SQLITE_CANTOPEN", `${file} is replicated, but ${cause}`);
 }
 

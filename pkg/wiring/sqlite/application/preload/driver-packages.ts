@@ -31,7 +31,7 @@ export function originOfAddon(file: string): AddonOrigin {
   const [, root] = /^(.*[\\/]node_modules[\\/](@[^\\/]+[\\/])?[^\\/]+)[\\/]/s.exec(file) ?? [];
   const name = root === undefined ? "" : nameOf(root);
   const isFork = /sql/i.test(name) && !DRIVERS.some((driver) => isPackage(root ?? "", driver));
-  return { isSqlite: /sqlite/i.test(file + name), fork: isFork ? name : undefined };
+  return { isSqlite: /sqlite|libsql/i.test(file + name), fork: isFork ? name : undefined };
 }
 
 function isPackage(root: string, driver: DriverPackage): boolean {

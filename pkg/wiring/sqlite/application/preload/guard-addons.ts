@@ -1,5 +1,5 @@
 import { originOfAddon } from "./driver-packages.js";
-import { substitutes } from "./substitute-drivers.js";
+import { substituteLibsql, substitutes } from "./substitute-drivers.js";
 
 type Constructor = new (...args: unknown[]) => object;
 
@@ -12,6 +12,7 @@ export function guardAddons(): void {
   const { dlopen } = process;
   process.dlopen = (module, filename, ...flags) => {
     dlopen.call(process, module, filename, ...flags);
+    substituteLibsql(module as { exports: unknown });
     const { exports } = module as { exports?: { Database?: Constructor } };
     if (typeof exports?.Database !== "function") return;
     const { isSqlite, fork } = originOfAddon(filename);

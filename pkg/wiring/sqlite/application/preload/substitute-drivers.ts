@@ -8,6 +8,13 @@ const load = createRequire(import.meta.url);
 /** A process that loads no driver and does not listen, such as npm, loads nothing else of this package. */
 export const substitutes = (): typeof Substitutes => load("./driver-substitutes.js");
 
+/** Call with each addon that has loaded. That of `libsql` has a package name for each platform. */
+export function substituteLibsql(addon: { exports: unknown }): void {
+  const functions = Object(addon.exports);
+  if ("databaseOpen" in functions && "statementRowsSync" in functions && !isOwnThread())
+    addon.exports = substitutes().forLibsql(functions);
+}
+
 /**
  * Replaces the exports of each copy of a driver when it has loaded. Both are CommonJS packages, which
  * Node.js runs in `Module.prototype._compile` for `import` too. That needs no loader thread.

@@ -1,6 +1,9 @@
 /** What the preload puts in place of an application's own drivers. */
 
 import { betterSqlite3Module } from "../../../../sqlite/drivers/better-sqlite3/module.js";
+import { type LibsqlAddon, libsqlAddon } from "../../../../sqlite/drivers/libsql/addon.js";
+import type { NodeSqlite, Replicator } from "../../../../sqlite/drivers/node-sqlite/facade.js";
+import { nodeSqliteReplicator } from "../../../../sqlite/drivers/node-sqlite/module.js";
 import { sqlite3Module } from "../../../../sqlite/drivers/sqlite3/module.js";
 import { nodeOf } from "../process-node.js";
 import { recordDriver } from "./unopened-file.js";
@@ -11,6 +14,16 @@ export { startEarly } from "../process-node.js";
 export function forBetterSqlite3(real: Parameters<typeof betterSqlite3Module>[1]): unknown {
   recordDriver();
   return betterSqlite3Module(nodeOf, real);
+}
+
+export function forLibsql(real: LibsqlAddon): LibsqlAddon {
+  recordDriver();
+  return libsqlAddon(nodeOf, real);
+}
+
+export function forNodeSqlite(real: NodeSqlite): Replicator {
+  recordDriver();
+  return nodeSqliteReplicator(nodeOf, real);
 }
 
 export function forSqlite3(real: unknown): unknown {

@@ -1,0 +1,32 @@
+import { syncBuiltinESMExports } from "node:module";
+import {
+  type NodeSqlite,
+  nodeSqliteExports,
+  type Replicator,
+} from "../../../../sqlite/drivers/node-sqlite/facade.js";
+import { substitutes } from "./substitute-drivers.js";
+
+/** Replaces the exports of the built-in module, for `require`, `import` and `getBuiltinModule`. */
+export function substituteNodeSqlite(): void {
+  const exports = loadSilently();
+  if (exports === undefined) return;
+  const real = { ...exports };
+  let replicator: Replicator | undefined;
+  const replicatorOf = (): Replicator => {
+    replicator ??= substitutes().forNodeSqlite(real);
+    return replicator;
+  };
+  Object.assign(exports, nodeSqliteExports(real, replicatorOf));
+  syncBuiltinESMExports();
+}
+
+/** Some versions warn that the module is experimental, which concerns only a program that uses it. */
+function loadSilently(): NodeSqlite | undefined {
+  const { emitWarning } = process;
+  process.emitWarning = () => {};
+  try {
+    return process.getBuiltinModule("node:sqlite") as NodeSqlite | undefined;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
