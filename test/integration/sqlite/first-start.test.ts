@@ -139,9 +139,7 @@ it("doctor names the step of every member of a cluster that the backup refuses",
   const stop = await startAll(env, "");
   const doctor = () => ctl(apps[0], { ...envs[0], ...env }, "doctor", "--keep", "backup", "--yes");
   await until("doctor has the plan", async () =>
-    /stop this node and b; here, run .*; on b, run nornicctl rejoin --yes/.test(
-      (await doctor()).out,
-    ),
+    /stop all members; here, run .*; on b, run nornicctl rejoin --yes/.test((await doctor()).out),
   );
   await stop();
   expect((await doctor()).out).toMatch(/rejoin --yes there: b must not keep serving/);

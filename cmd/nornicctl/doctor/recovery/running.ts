@@ -151,7 +151,7 @@ function keepBackup(others: readonly string[]): string {
   const restore = "run nornicctl doctor --keep backup --yes";
   if (others.length === 0) return `stop the node, and ${restore}`;
   const names = formatList(others);
-  return `stop this node and ${names}; here, ${restore}; on ${names}, run nornicctl rejoin --yes; then start all of them`;
+  return `stop all members; here, ${restore}; on ${names}, run nornicctl rejoin --yes; then start all of them`;
 }
 
 function yieldThere(other: string, own: string, loses: string): Remedy {
