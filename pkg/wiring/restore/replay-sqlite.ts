@@ -1,8 +1,7 @@
 import { digestHash } from "../../backup/entry-codec.js";
 import { batchesOf } from "../../backup/recovery/replay.js";
-import { silentLogger } from "../../runtime/index.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { SqliteMachine } from "../../sqlite/replica/machine.js";
+import type { Awaitable, Position } from "../../base/index.js";
+import type { Digest, Entry } from "../../replication/ports/index.js";
 import type { ApplicationContent } from "./stage-application.js";
 
 export type SqliteContent = Omit<ApplicationContent, "position">;
@@ -13,57 +12,51 @@ export type ReplayObstacle =
   | { readonly kind: "function"; readonly text: string }
   | { readonly kind: "digest"; readonly text: string };
 
-interface ReplayHooks {
-  onSnapshot?(machine: SqliteMachine): Promise<void>;
-  onReplayed?(machine: SqliteMachine): Promise<void>;
+interface Replica {
+  restore(chunks: AsyncIterable<Uint8Array>, expected: Position): Promise<unknown>;
+  applyBatch(entries: readonly Entry[]): Promise<unknown>;
+  digest(): Promise<Digest>;
+  close(): Awaitable<void>;
+}
+
+interface ReplayHooks<R> {
+  onSnapshot?(replica: R): Promise<void>;
+  onReplayed?(replica: R): Promise<void>;
 }
 
 /**
- * Replays a snapshot and a log of `openSqlite` into a new replica at `file`, without the application.
+ * Replays a snapshot and a log of `openSqlite` without the application, and closes the replica.
+ * @param open - creates an empty replica that reports each call of a transaction function
  * @throws StateMachineError if the snapshot is invalid, or an entry has another result than it had
  */
-export async function replaySqlite(
-  file: string,
+export async function replaySqlite<R extends Replica>(
+  open: (onCall: (name: string) => void) => Awaitable<R>,
   { snapshot, segments }: SqliteContent,
-  { onSnapshot, onReplayed }: ReplayHooks = {},
+  { onSnapshot, onReplayed }: ReplayHooks<R> = {},
 ): Promise<ReplayObstacle | undefined> {
   let called: string | undefined;
-  // The machine would reject the call of an unknown function, and continue without its writes.
-  const functions = new Proxy(
-    {},
-    {
-      getOwnPropertyDescriptor(_, name) {
-        called ??= String(name);
-        return undefined;
-      },
-    },
-  );
-  const machine = await SqliteMachine.open({
-    file,
-    program: threadProgram("sqlite-worker", import.meta.url),
-    functions,
-    newestVersion: Number.MAX_SAFE_INTEGER,
-    logger: silentLogger,
+  const replica = await open((name) => {
+    called ??= name;
   });
   try {
-    if (snapshot !== undefined) await machine.restore(snapshot.chunks(), snapshot.position);
-    await onSnapshot?.(machine);
+    if (snapshot !== undefined) await replica.restore(snapshot.chunks(), snapshot.position);
+    await onSnapshot?.(replica);
     for await (const { entries, digest } of segments?.() ?? []) {
       for (const batch of batchesOf(entries)) {
-        await machine.applyBatch(batch).catch((error: unknown) => {
+        await replica.applyBatch(batch).catch((error: unknown) => {
           if (called === undefined) throw error;
         });
         if (called === undefined) continue;
         const text = `the log calls the transaction function ${called}, which only the application can run`;
         return { kind: "function", text };
       }
-      if (digest === undefined || digestHash(await machine.digest()) === digest) continue;
+      if (digest === undefined || digestHash(await replica.digest()) === digest) continue;
       const text = `at position ${entries.at(-1)?.index} the replayed state differs from what the leader had`;
       return { kind: "digest", text };
     }
-    await onReplayed?.(machine);
+    await onReplayed?.(replica);
     return undefined;
   } finally {
-    await machine.close();
+    await replica.close();
   }
 }

@@ -5,6 +5,7 @@ import type { Repository } from "../../../../pkg/backup/index.js";
 import type { RecoveryPlan } from "../../../../pkg/backup/recovery/plan.js";
 import { originOf } from "../../../../pkg/backup/recovery/replay.js";
 import { type Digest, StateMachineError } from "../../../../pkg/replication/ports/index.js";
+import { ScratchReplica } from "../../../../pkg/sqlite/replica/scratch-replica.js";
 import { replaySqlite } from "../../../../pkg/wiring/restore/replay-sqlite.js";
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import type { Io } from "../../io.js";
@@ -35,15 +36,15 @@ export async function verifySqlite(
   const content = await backupContent(plan, repository, { onProgress: io.progress });
   let digest: Digest | undefined;
   const obstacle = await withTemporaryDirectory(sizeBytes, (directory) =>
-    replaySqlite(join(directory, "main.db"), content, {
-      async onSnapshot(machine) {
-        if (expected && isRedundant && !isDeepStrictEqual(await machine.digest(), expected))
+    replaySqlite((onCall) => new ScratchReplica(join(directory, "main.db"), onCall), content, {
+      async onSnapshot(replica) {
+        if (expected && isRedundant && !isDeepStrictEqual(await replica.digest(), expected))
           throw invalid("the snapshot differs from what the log before it produces");
       },
-      async onReplayed(machine) {
-        const corruption = await machine.content.findCorruption(new AbortController().signal);
+      async onReplayed(replica) {
+        const corruption = await replica.findCorruption();
         if (corruption !== undefined) throw invalid(corruption);
-        digest = await machine.digest();
+        digest = await replica.digest();
       },
     }),
   ).catch((error: unknown) => {
