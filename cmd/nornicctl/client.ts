@@ -19,6 +19,7 @@ import {
 } from "./endpoint.js";
 import { Failure } from "./failure.js";
 import { type RequestOptions, requestAt } from "./http-request.js";
+import { pathSegment } from "./path-segment.js";
 import { printable } from "./printable.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
@@ -103,7 +104,7 @@ export class Client {
     const { method, url } = routesOf(action)[0]!;
     const timeoutMs = ADMIN_COMMANDS[action].timeoutMs + RESPONSE_MARGIN_MS;
     const given: Json = args ?? {};
-    const path = url.replace(/:(\w+)/, (_, name) => encodeURIComponent(String(given[name])));
+    const path = url.replace(/:(\w+)/, (_, name) => pathSegment(String(given[name])));
     const fields = Object.entries(given).filter(
       ([name, value]) => value !== undefined && !url.includes(`:${name}`),
     );

@@ -129,6 +129,14 @@ function subcommandsOf(program: Command, args: readonly string[]): string {
   return `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
 }
 
+/** An unset shell variable yields an empty argument. Only a statement may be empty. */
+function rejectEmptyArguments(command: Command): void {
+  const { args, registeredArguments } = command;
+  const at = args.findIndex((arg) => arg.trim() === "");
+  const name = at < 0 ? undefined : (registeredArguments[at] ?? registeredArguments.at(-1))?.name();
+  if (name !== undefined && name !== "statement") command.error(`argument '${name}' is empty`);
+}
+
 function buildProgram(io: Io, print: Print): Command {
   const program = new Command("nornicctl")
     .description("Queries, administers, backs up and restores nornicd nodes.")
@@ -144,6 +152,7 @@ function buildProgram(io: Io, print: Print): Command {
       writeErr: (text) => io.err(text),
       outputError: () => {},
     })
+    .hook("preAction", (_program, command) => rejectEmptyArguments(command))
     .exitOverride();
   const online: Actions["online"] = (handler) =>
     async function (...args) {

@@ -66,3 +66,34 @@ it("rejects an invalid choice before sending a request", async () => {
   }
   expect(requests).toEqual([]);
 });
+
+it.each([
+  "conflicts show ID",
+  "conflicts resolve ID --keep winner",
+  "salvage show ID",
+  "salvage script ID",
+  "salvage replay ID",
+  "salvage discard ID",
+  "transactions terminate ID",
+  "user remove ID",
+  "user suspend ID",
+])("%s sends no request for an id that would select another route", async (line) => {
+  const { requests, ctl } = await node({ conflicts: [], files: [] });
+  for (const id of ["", " ", ".", ".."]) {
+    const { exit, err } = await ctl(...line.split(" ").map((word) => (word === "ID" ? id : word)));
+    expect([exit, err]).toEqual([64, expect.stringMatching(/is empty|not a valid id/)]);
+  }
+  expect(requests).toEqual([]);
+});
+
+it.each([
+  "member remove",
+  "transfer-leader",
+  "switchover",
+  "region promote",
+  "set-aside discard x",
+])("%s rejects an empty argument", async (line) => {
+  const { requests, ctl } = await node({});
+  const { exit, err } = await ctl(...line.split(" "), "");
+  expect([exit, err, requests]).toEqual([64, expect.stringContaining("is empty"), []]);
+});

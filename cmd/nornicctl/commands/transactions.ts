@@ -1,5 +1,6 @@
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
+import { pathSegment } from "../path-segment.js";
 import { printable } from "../printable.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
 
@@ -40,7 +41,7 @@ export async function signalTransaction(
   id: string,
   action: "cancel" | "terminate",
 ): Promise<CommandResult> {
-  const path = `${PATH}/${encodeURIComponent(id)}/${action}`;
+  const path = `${PATH}/${pathSegment(id)}/${action}`;
   const body = await client.json(path, { method: "POST", body: {} });
   const text = `${action === "cancel" ? "canceled" : "terminated"} ${id}\n`;
   return responseResult(client, body, text);

@@ -3,6 +3,7 @@ import { type CallOptions, Client, type ClientOptions, type Json } from "../../c
 import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, type Print, table } from "../../output.js";
+import { pathSegment } from "../../path-segment.js";
 import { list, object, responseResult, show, unexpected } from "../../response-fields.js";
 import { readPassword } from "./read-password.js";
 
@@ -136,7 +137,7 @@ async function change(
   return responseResult(client, body, `${done}${roles}\n`);
 }
 
-const pathOf = (name: string): string => `${PATH}/${encodeURIComponent(name)}`;
+const pathOf = (name: string): string => `${PATH}/${pathSegment(name)}`;
 
 function warn({ warning }: Json, io: Io): void {
   if (typeof warning === "string") io.err(`warning: ${show(warning)}\n`);
