@@ -48,3 +48,20 @@ it.for(repeated([PREVIOUS_RELEASE], [...RELEASES]))(
     expect([await mixed.has("a", "before"), await mixed.has("a", "after")]).toEqual([true, true]);
   },
 );
+
+it.for(["a", "b"])(
+  "HA-50 a `sync` standby restarts under a write, with the previous release on %s",
+  { ...requires("history"), timeout: 180_000 },
+  async (old, { expect }) => {
+    const environment = { ...PLACEMENT, NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" };
+    const mixed = await HaPair.make(folder, { witness: true, environment });
+    pair = mixed;
+    mixed.programs.set(old, await buildReleased(PREVIOUS_RELEASE));
+    await mixed.startBoth();
+    await mixed.kill("b", "SIGTERM");
+    const during = httpRequest(`${mixed.node("a").url}/nodes/during?timeout=60s`, "PUT", {});
+    await mixed.start("b", "standby");
+    expect((await during).status).toBe(201);
+    expect(await mixed.has("a", "during")).toBe(true);
+  },
+);
