@@ -49,6 +49,15 @@ export interface Member {
   readonly lag: number | null;
   readonly lag_ms: number | null;
   readonly http: string | null;
+  readonly application?: MemberApplication;
+}
+
+export interface MemberApplication {
+  readonly state: string;
+  readonly cause: string | null;
+  /** It is busy in the database, or waits for the cluster. */
+  readonly waiting: boolean;
+  readonly problem: string | null;
 }
 
 export interface RemoteRegion {
@@ -67,6 +76,8 @@ export interface ClusterStatus {
   readonly commit_index: number;
   readonly term: number;
   readonly regions?: readonly RemoteRegion[];
+  /** Present if a member runs under `run`. */
+  readonly application?: { readonly summary: string };
   readonly problems: readonly HealthProblem[];
 }
 

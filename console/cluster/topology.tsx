@@ -3,6 +3,7 @@ import { hasRole, useSession } from "../app/session.js";
 import { Badge, Card, Facts, type Tone } from "../ui/card.js";
 import { type Confirmation, useConfirm } from "../ui/confirm.js";
 import { count, duration, number } from "../ui/format.js";
+import { ApplicationBadge } from "./application-badge.js";
 import type { ClusterProps } from "./figures.js";
 
 const MODES = {
@@ -45,6 +46,7 @@ export function Topology(props: ClusterProps) {
     MODES[own.mode],
     `cluster ${status.cluster_id}`,
     own.region && `region ${own.region}`,
+    status.application && `the application ${status.application.summary}`,
   ];
   return (
     <Card title="Members" note={note.filter(Boolean).join(" · ")}>
@@ -80,8 +82,9 @@ interface MemberProps extends ClusterProps {
 
 function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }: MemberProps) {
   const { api, identity } = useSession();
-  const { id, role, healthy, match_index: stored } = member;
+  const { id, role, healthy, match_index: stored, application } = member;
   const health = diagnostics?.[id]?.health;
+  const reason = health?.reason || application?.cause || application?.problem;
   const isLeader = id === status.leader?.id;
   const term = isLeader ? status.term : health?.term;
   const canLead = !isLeader && healthy && status.leader !== null && role !== "learner";
@@ -111,9 +114,12 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }
           ["State", health?.state ?? memberState(member)],
           ["Term", term === undefined ? "–" : number(term)],
           ["Log index", stored === null ? "–" : number(stored)],
+          ...(application
+            ? [["Application", <ApplicationBadge key={id} {...application} />] as const]
+            : []),
         ]}
       />
-      {health?.reason && <p class="reason">{health.reason}</p>}
+      {reason && <p class="reason">{reason}</p>}
       <footer>
         {id === own.node_id ? (
           <span class="muted">This node</span>
