@@ -6,7 +6,7 @@ import type { SupervisorSettings } from "../../pkg/supervisor/core/state.js";
 export const HELP = `usage: nornic-replication run [options] -- COMMAND…
 
 Starts this machine's member of a replicated SQLite database, and then runs COMMAND, whose
-better-sqlite3 or sqlite3 opens that database in place of NORNICDB_SQLITE_FILE. A command that
+SQLite driver opens that database in place of NORNICDB_SQLITE_FILE. A command that
 fails or hangs is restarted. The member's settings are the usual NORNICDB_ variables.
 
   --instances one|all       run COMMAND only on the leader (default), or on every member

@@ -112,7 +112,7 @@ export class AdapterDatabase {
   exec(script: string): void {
     const { handle } = this;
     handle.checkUsable();
-    const { isInTransaction } = handle.connection;
+    const { isInTransaction } = handle;
     const statements = handle.exclusively(() => splitScript(script, isInTransaction));
     for (const sql of statements) this.#options.check?.(sql);
     for (const sql of statements) {

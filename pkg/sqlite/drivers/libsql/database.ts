@@ -39,7 +39,7 @@ export class LibsqlDatabase {
   }
 
   databaseInTransaction(): boolean {
-    return this.#database.handle.connection.isInTransaction;
+    return this.#database.handle.isInTransaction;
   }
 
   databasePrepareSync(sql: unknown): LibsqlStatement {

@@ -51,7 +51,7 @@ export class NodeDatabase implements Implementation {
   }
 
   get isTransaction(): boolean {
-    return this.opened.handle.connection.isInTransaction;
+    return this.opened.handle.isInTransaction;
   }
 
   /** The node's SQLite has the same defaults. */

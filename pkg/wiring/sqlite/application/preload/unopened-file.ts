@@ -67,7 +67,7 @@ function warnAtTimeoutOrExit(): void {
     const file = process.env.NORNICDB_SQLITE_FILE || "the replicated file";
     const others = otherFiles.size > 0 ? ` It has opened ${[...otherFiles].join(", ")}.` : "";
     writeStandardError(
-      `nornic-replication: Warning: this process has not opened ${file} with better-sqlite3 or sqlite3, so it replicates nothing.${others} Set NORNICDB_SQLITE_FILE to the application's path, and keep the driver out of its bundle\n`,
+      `nornic-replication: Warning: this process has not opened ${file} with better-sqlite3, sqlite3, node:sqlite or libsql, so it replicates nothing.${others} Set NORNICDB_SQLITE_FILE to the application's path, and keep the driver out of its bundle\n`,
     );
   };
   afterIfRunning(WAIT_MS, check);
