@@ -107,7 +107,7 @@ it.for(["raft", "ha_standby"] as const)(
     await cluster.run(leader.start());
     await cluster.time.advance(10_000);
     await cluster.run(reader(`UPDATE t SET n = 7; ROLLBACK TO s; ${INCREMENT}; COMMIT`));
-    expect(await cluster.rows(READ)).toEqual([[1n]]);
+    expect(await cluster.run(handleOn(cluster.leader)(READ))).toBe(1);
   },
 );
 
@@ -178,7 +178,7 @@ async function simulate(mode: "raft" | "ha_standby", seed: number): Promise<void
     increments += 1;
   };
   await cluster.run(Promise.all([1, 2, 3, 4].flatMap(() => [readThenWrite(), write()])));
-  expect(await cluster.rows(READ), "WG-1: a lost update").toEqual([[BigInt(increments)]]);
+  expect(await cluster.run(handleOn(cluster.leader)(READ)), "WG-1: a lost update").toBe(increments);
   cluster.destroy();
 }
 

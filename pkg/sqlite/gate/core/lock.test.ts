@@ -260,11 +260,12 @@ describe("a holder that has not written", () => {
 
   it("WG-12 makes no write fail until it has written", () => {
     const { gate, poll } = reading();
-    gate.admit(command("a", { waitMs: 0, keepalive: "a" }));
-    gate.begin("b", { waitMs: 0 });
+    gate.admit(command("a", { waitMs: 100, keepalive: "a" }));
+    gate.begin("b", { waitMs: 100 });
     expect(poll(10_000)).toBe("yield");
     gate.request("keepalive", "tx", { isYieldable: false, statements: 1 });
-    expect(gate.after(50, "lock")).toEqual(["b: OVERLOADED", "a: OVERLOADED"]);
+    expect(gate.after(99, "lock")).toEqual([]);
+    expect(gate.after(1, "lock")).toEqual(["b: OVERLOADED", "a: OVERLOADED"]);
   });
 
   it("lets a plain BEGIN give up at its busy timeout", () => {

@@ -30,6 +30,7 @@ export function grant(step: GateStep): void {
     isLocal,
     isYieldable: request.isYieldable === true,
     grantedMs: nowMs,
+    writingMs: nowMs,
     activeMs: nowMs,
     statements: 0,
     isContended: false,
@@ -56,6 +57,12 @@ export function markActive({ state, nowMs }: GateStep): void {
   if (state.holder === undefined) return;
   state.holder.activeMs = nowMs;
   state.holder.isContended = state.waiters.size > 0;
+}
+
+/** WG-12: the wait behind a reader does not count, so the busy timeouts of the queued writes restart. */
+export function markWritten({ nowMs }: GateStep, holder: Holder): void {
+  if (holder.isYieldable) holder.writingMs = nowMs;
+  holder.isYieldable = false;
 }
 
 /** Rolls back whatever the writer has executed and the log does not have, and frees the lock. */
@@ -190,7 +197,7 @@ function deadlineOf({ options }: GateStep, write: Queued, holder: Holder): numbe
       ? Math.max(deadlineMs, arrivedMs + lockWaitMs(timeoutMs))
       : deadlineMs;
   if (holder.isYieldable) return Number.POSITIVE_INFINITY;
-  return deadlineMs + Math.max(0, holder.grantedMs - arrivedMs);
+  return deadlineMs + Math.max(0, holder.writingMs - arrivedMs);
 }
 
 /**

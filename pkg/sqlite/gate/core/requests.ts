@@ -8,7 +8,7 @@ import {
   type WriteClaim,
 } from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
-import { lockStatus, markActive, mustYield, rollBack, serve } from "./lock.js";
+import { lockStatus, markActive, markWritten, mustYield, rollBack, serve } from "./lock.js";
 import { leads } from "./rules.js";
 import type { GateInput, GateStep, Queued, Waiter } from "./state.js";
 
@@ -29,7 +29,8 @@ export function onRequest(
     const isHolder = holder?.request.id === request.id && holder.isLocal === isOpen;
     if (!isHolder || state.writer.name !== "idle")
       return lostTransaction(state.losses.get(request.id));
-    Object.assign(holder, contact, { isLocal: false, isYieldable: false });
+    Object.assign(holder, contact, { isLocal: false });
+    markWritten(step, holder);
     holder.statements += Number(!isOpen);
     serve(step, ticket, request.kind === "open" ? holder.request : request);
     return undefined;
@@ -58,7 +59,7 @@ export function onRequest(
       return leads(view) ? lockStatus(step) : notLeading();
     default:
       if (holder?.request.id !== request.id) return keepAlive(step, request.id, contact);
-      holder.isYieldable &&= request.isYieldable !== false;
+      if (request.isYieldable === false) markWritten(step, holder);
       if (request.statements !== undefined) {
         holder.statements = Math.max(holder.statements, request.statements);
         markActive(step);

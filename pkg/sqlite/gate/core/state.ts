@@ -68,6 +68,8 @@ export interface Holder extends Waiter {
   isLocal: boolean;
   /** A plain BEGIN that is not known to have written. */
   isYieldable: boolean;
+  /** Since when it has not been yieldable. */
+  writingMs: number;
   /** When its last statement ended. */
   activeMs: number;
   statements: number;
