@@ -7,6 +7,7 @@ import {
   type RoutedAction,
   routesOf,
 } from "../../pkg/replication/admin/commands.js";
+import { MOVES } from "../../pkg/replication/client/planned-move.js";
 import { isTransientCode } from "../../pkg/replication/errors.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
@@ -28,6 +29,8 @@ const REQUEST_TIMEOUT_MS = 10_000;
 export const SLOW_REQUEST_TIMEOUT_MS = 290_000;
 /** Added to an admin command's timeout, so that the node's own error arrives first. */
 const RESPONSE_MARGIN_MS = 3_000;
+/** The time from SIGKILL until the writes of an application have settled. */
+const STOP_MARGIN_MS = 5_000;
 /** Limit for buffered responses. Snapshots are streamed and exempt. */
 const RESPONSE_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -53,6 +56,8 @@ export interface CallOptions {
   /** Statuses besides 2xx whose body is returned instead of thrown. */
   readonly alsoOk?: readonly number[];
   readonly timeoutMs?: number;
+  /** The timeout is extended by the time that the cluster's application may take to stop. */
+  readonly isMove?: boolean;
 }
 
 export type SendOptions = Pick<RequestOptions, "method" | "headers" | "body" | "signal">;
@@ -108,10 +113,19 @@ export class Client {
     const fields = Object.entries(given).filter(
       ([name, value]) => value !== undefined && !url.includes(`:${name}`),
     );
+    const isMove = MOVES.includes(action);
     if (method === "POST")
-      return this.json(path, { method, body: Object.fromEntries(fields), timeoutMs });
+      return this.json(path, { method, body: Object.fromEntries(fields), timeoutMs, isMove });
     const query = new URLSearchParams(fields as [string, string][]);
     return this.json(query.size === 0 ? path : `${path}?${query}`, { timeoutMs });
+  }
+
+  /** A command that moves the leadership first waits for the application of `run` to stop. */
+  async #applicationStopMs(endpoint: Endpoint): Promise<number> {
+    const options = { timeoutMs: RESPONSE_MARGIN_MS };
+    const status = this.#requestOne(endpoint, "/cluster/status", options, bodyOf);
+    const { application } = Object(await status.catch(() => undefined));
+    return application ? Number(application.stop_timeout_ms) + STOP_MARGIN_MS : 0;
   }
 
   /** Streams the response body; the caller must consume it. */
@@ -180,8 +194,12 @@ export class Client {
     read: Read<T>,
   ): Promise<T> {
     const abort = new AbortController();
-    const limitMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS;
-    const timer = setTimeout(() => abort.abort(), limitMs);
+    let limitMs = options.timeoutMs ?? REQUEST_TIMEOUT_MS;
+    const timer = setTimeout(async () => {
+      const moreMs = options.isMove ? await this.#applicationStopMs(endpoint) : 0;
+      limitMs += moreMs;
+      setTimeout(() => abort.abort(), moreMs).unref();
+    }, limitMs);
     const at = endpoint.name;
     try {
       const response = await requestAt(endpoint, path, {
@@ -194,7 +212,10 @@ export class Client {
         signal: abort.signal,
         ...this.#tls,
       });
-      if (response.ok || options.alsoOk?.includes(response.status)) return await read(response, at);
+      // A node that is still starting refuses even its health route.
+      const isRefusal = response.headers.get("content-type")?.includes("application/problem+json");
+      if (response.ok || (options.alsoOk?.includes(response.status) && !isRefusal))
+        return await read(response, at);
       throw problemFailure(at, path, response.status, await bodyOf(response, at));
     } catch (error) {
       if (abort.signal.aborted)

@@ -5,7 +5,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Diagnose and recover (start here):": ["doctor"],
   "Monitor:": ["status", "wait", "explain", "lag", "history", "verify", "report"],
   "Query and load data:": ["cypher", "sql", "import", "export", "transactions"],
-  "Configure and maintain:": ["config", "user", "upgrade", "reclaim"],
+  "Configure and maintain:": ["config", "user", "rollout", "upgrade", "reclaim"],
   "Back up and restore:": ["backup", "restore", "snapshot", "sqlite"],
   "Manage a Raft cluster:": ["member", "transfer-leader", "step-down"],
   "Manage a pair:": ["switchover", "failover", "promote"],

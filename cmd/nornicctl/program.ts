@@ -35,6 +35,7 @@ import {
 } from "./commands/region.js";
 import { regionRejoin, regionRepair } from "./commands/region-recovery.js";
 import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
+import { type RolloutOptions, rollout } from "./commands/rollout.js";
 import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.js";
 import { salvageScript } from "./commands/salvage-script.js";
 import type { SkipEntryOptions } from "./commands/skip-entry.js";
@@ -168,6 +169,7 @@ function buildProgram(io: Io, print: Print): Command {
   addStandbyCommands(program, actions);
   addSalvageCommands(program, actions);
   addTransactionCommands(program, actions);
+  addRollout(program, actions);
   addUpgradeCommands(program, actions);
   addRegionCommands(program, actions);
   addConflictCommands(program, actions);
@@ -401,6 +403,20 @@ function addTransactionCommands(program: Command, { online }: Actions): void {
       .description(descriptions[action])
       .action(online((client, id: string) => signalTransaction(client, id, action)));
   }
+}
+
+function addRollout(program: Command, { io, online }: Actions): void {
+  program
+    .command("rollout")
+    .description(
+      "moves the application to a member with a new release; back, unless it serves there",
+    )
+    .argument("<id>")
+    .option("--timeout <duration>", "how long its start may take; default 10m", durationMs)
+    .option("--stable <duration>", "how long it must serve; default 10s", durationMs)
+    .action(
+      online((client, id: string, options: RolloutOptions) => rollout(client, id, options, io)),
+    );
 }
 
 function addUpgradeCommands(program: Command, { io, print, online }: Actions): void {

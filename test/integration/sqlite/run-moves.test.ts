@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { SERVER, Server, servingFirst } from "../../harness/served.js";
 import { until } from "../../harness/until.js";
+import { repetition } from "../../support/lane-sampling.js";
 
 async function deploy(mode: "raft" | "ha_standby", settings = {}, flags = []): Promise<Server[]> {
   const servers = [];
@@ -13,6 +14,12 @@ async function deploy(mode: "raft" | "ha_standby", settings = {}, flags = []): P
   for (const { current } of others) await current.prints("[application_standby]");
   await until("all members are healthy", () => leader.passes("/cluster/health"));
   return [leader, ...others];
+}
+
+async function restart(server: Server, release: string): Promise<void> {
+  expect(await server.current.signal("SIGTERM")).toBe(0);
+  server.write("release", release);
+  await server.run(SERVER).prints("[application_standby]");
 }
 
 const gaugeOf = async (server: Server) =>
@@ -48,6 +55,12 @@ it("RN-11 a switchover lets the application finish, and a mistaken one leaves it
   expect(primary.current.err).not.toMatch(/application_(deposed|killed|failed)/);
 });
 
+it("RN-11 a move outlasts the timeout of an admin command", repetition(), async () => {
+  const [leader, follower] = await deploy("raft", { DRAIN_MS: "25000" }, ["--stop-timeout", "1m"]);
+  expect(await follower.ctl("step-down")).toMatch(/^exit 0/);
+  expect([leader.current.lines.at(-1), leader.starts]).toEqual(["drained", 1]);
+});
+
 it("RN-10 a member without its guard file gives up the leadership, and is refused as a successor", async () => {
   const [former, ...others] = await deploy("raft");
   rmSync(former.at("app.db"));
@@ -57,4 +70,24 @@ it("RN-10 a member without its guard file gives up the leadership, and is refuse
   await until("the leader reports the defect", isKnown);
   expect(await leader.ctl("transfer-leader", former.id)).toMatch(/^exit 1\n.*was deleted/s);
   expect([await leader.passes("/serving"), leader.starts]).toEqual([true, 1]);
+});
+
+it("a rollout returns to the previous release if the new one fails, and stays if it serves", async () => {
+  const [leader, canary, other] = await deploy("raft");
+  const rollout = () => other.ctl("rollout", canary.id, "--stable", "1s");
+  for (const [release, cause] of [
+    ["throws", "exited with code 1"],
+    ["mistyped", "App.db"],
+  ]) {
+    await restart(canary, release);
+    const { starts } = leader;
+    expect(await rollout()).toMatch(
+      new RegExp(`^exit 2\n.*${cause}.*serves on ${leader.id} again`, "s"),
+    );
+    expect([(await leader.request("/write")).ok, leader.starts]).toEqual([true, starts + 1]);
+  }
+  await restart(canary, "");
+  expect(await rollout()).toMatch(new RegExp(`^exit 0\nthe application serves on ${canary.id}`));
+  expect(await canary.query("SELECT count(*) FROM visits WHERE v = 'request'")).toEqual(["2"]);
+  expect(other.starts).toBe(0);
 });

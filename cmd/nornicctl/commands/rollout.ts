@@ -1,0 +1,167 @@
+/** Tries the release of one member, while the others still have the previous one. */
+
+import { setTimeout as pause } from "node:timers/promises";
+import { systemClock } from "../../../pkg/runtime/node/time.js";
+import { EXIT } from "../../exit-codes.js";
+import type { Client, Json } from "../client.js";
+import { Failure, toFailure, usageError } from "../failure.js";
+import type { Io } from "../io.js";
+import type { CommandResult } from "../output.js";
+import { list, object, show } from "../response-fields.js";
+
+/** As `--start-timeout` of `run`, so that a long migration is not interrupted. */
+const TIMEOUT_MS = 600_000;
+const STABLE_MS = 10_000;
+/** For a member that has just restarted. */
+const READY_MS = 120_000;
+/** How long the members may still name the previous leader after a transfer. */
+const ELECTION_MS = 10_000;
+const POLL_MS = 200;
+
+export interface RolloutOptions {
+  readonly timeout?: number;
+  readonly stable?: number;
+}
+
+/** One response of `/cluster/status`, about one member. */
+interface View {
+  readonly leader: unknown;
+  /** The member needs no leadership to run the application. */
+  readonly runsEverywhere: boolean;
+  readonly isHealthy: boolean;
+  /** The member's `application`. */
+  readonly application: Json;
+}
+
+/** Moves the application to the member, and back unless it serves there; exit 2 in that case. */
+export async function rollout(
+  client: Client,
+  id: string,
+  { timeout = TIMEOUT_MS, stable = STABLE_MS }: RolloutOptions,
+  io: Io,
+): Promise<CommandResult> {
+  const before = await awaitMember(client, id, Math.min(timeout, READY_MS), io);
+  const moves = !before.runsEverywhere && before.leader !== id;
+  if (moves) await client.admin("transfer leadership", { target: id });
+  const failures = Number(before.application.failures);
+  const cause = await awaitService(client, id, { timeout, stable, failures }, io);
+  if (cause === undefined) {
+    const text = `the application serves on ${id}\nnext: restart the other members, one at a time\n`;
+    return { exit: EXIT.ok, json: { ok: true, member: id }, text };
+  }
+  const back = before.runsEverywhere
+    ? "the other members were not changed"
+    : await moveBack(client, id, moves ? show(before.leader) : undefined, timeout, io);
+  const next = `install the previous release on ${id}, and restart it. Its writes and migrations remain`;
+  return {
+    exit: EXIT.problemFound,
+    json: { ok: false, member: id, cause, outcome: back },
+    text: `the release on ${id} has failed: ${cause}\n${back}\nnext: ${next}\n`,
+  };
+}
+
+async function viewOf(client: Client, id: string): Promise<View> {
+  const status = await client.json("/cluster/status");
+  const member = list(status.members).find((one) => one.id === id);
+  if (member === undefined) throw usageError(`${id} is not a member`, "nornicctl member list");
+  return {
+    leader: object(status.leader).id,
+    runsEverywhere: object(status.application).instances === "all",
+    isHealthy: member.healthy === true,
+    application: object(member.application),
+  };
+}
+
+/** @returns undefined while the contacted node restarts */
+function poll(client: Client, id: string): Promise<View | undefined> {
+  return viewOf(client, id).catch((error: unknown) => {
+    const { exit } = toFailure(error);
+    if (exit === EXIT.unreachable || exit === EXIT.tryAgain) return undefined;
+    throw error;
+  });
+}
+
+/** @throws Failure unless the member is ready to run the application in time */
+async function awaitMember(client: Client, id: string, timeoutMs: number, io: Io): Promise<View> {
+  const deadlineMs = systemClock.monotonicMs() + timeoutMs;
+  for (;;) {
+    const view = await poll(client, id);
+    const reason = view === undefined ? "no node responds" : obstacleOf(view, id);
+    if (view !== undefined && reason === undefined) return view;
+    if (systemClock.monotonicMs() >= deadlineMs) {
+      const next = `start ${id} with nornic-replication run, and check nornicctl status`;
+      throw new Failure(EXIT.problemFound, "CONFLICT", `Nothing was moved: ${reason}`, next);
+    }
+    io.progress(`waiting: ${reason}`);
+    await pause(POLL_MS);
+  }
+}
+
+function obstacleOf({ leader, isHealthy, application }: View, id: string): string | undefined {
+  const { state = "no_command" } = application;
+  if (leader === undefined) return "no member leads";
+  if (state === "no_command") return `${id} has no command, or the contacted node is too old`;
+  if (state === "unknown" || state === "stopping") return `${id}: ${show(application.cause)}`;
+  return isHealthy || leader === id ? undefined : `${id} is not healthy`;
+}
+
+/**
+ * @param failures - those that the member had before
+ * @returns why the application has not served on the member for `stable`
+ */
+async function awaitService(
+  client: Client,
+  id: string,
+  { timeout, stable, failures }: Required<RolloutOptions> & { readonly failures: number },
+  io: Io,
+): Promise<string | undefined> {
+  const startMs = systemClock.monotonicMs();
+  let servingSinceMs: number | undefined;
+  let downSinceMs: number | undefined;
+  for (;;) {
+    const view = await poll(client, id);
+    const nowMs = systemClock.monotonicMs();
+    const { state, cause, problem, waiting, failures: count } = view?.application ?? {};
+    const reason = show(cause ?? problem ?? "it has not started");
+    if (Number(count) > failures) return reason;
+    const isElsewhere = view?.leader !== undefined && view.leader !== id && !view.runsEverywhere;
+    if (isElsewhere && nowMs - startMs > ELECTION_MS) return `${show(view.leader)} has taken over`;
+    servingSinceMs = state === "serving" ? (servingSinceMs ?? nowMs) : undefined;
+    // An application that writes another database may yet open the replicated one.
+    if (nowMs - (servingSinceMs ?? Number.NaN) >= stable) return problem ? reason : undefined;
+    // Such an instance has ceased to serve, hangs, or does not use the replicated database.
+    const isDown = (state === "not_serving" && !waiting) || state === "blocked";
+    downSinceMs = isDown ? (downSinceMs ?? nowMs) : undefined;
+    if (nowMs - (downSinceMs ?? Number.NaN) >= STABLE_MS) return reason;
+    if (servingSinceMs === undefined && nowMs - startMs >= timeout)
+      return `it did not serve within ${timeout / 1_000} s (${reason})`;
+    io.progress(servingSinceMs === undefined ? `waiting for ${id}: ${reason}` : `watching ${id}`);
+    await pause(POLL_MS);
+  }
+}
+
+/** @returns what has become of the application */
+async function moveBack(
+  client: Client,
+  id: string,
+  previous: string | undefined,
+  timeout: number,
+  io: Io,
+): Promise<string> {
+  try {
+    const { leader = id } = await viewOf(client, id);
+    const transfer = (target?: string) => client.admin("transfer leadership", { target });
+    const { successor } =
+      leader === id ? await transfer(previous).catch(() => transfer()) : { successor: leader };
+    const next = show(successor);
+    const { application } = await viewOf(client, next);
+    if (application.state === "unknown") return `the application has returned to ${next}`;
+    const failures = Number(application.failures);
+    const cause = await awaitService(client, next, { timeout, stable: 0, failures }, io);
+    return cause === undefined
+      ? `the application serves on ${next} again`
+      : `the application has returned to ${next}, but fails there too: ${cause}`;
+  } catch (error) {
+    return `the application is still on ${id}: ${toFailure(error).message}`;
+  }
+}
