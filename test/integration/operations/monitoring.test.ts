@@ -12,6 +12,7 @@ import { expectNoAlert } from "../../harness/alerts.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
+import { SERVER, Server } from "../../harness/served.js";
 import { until } from "../../harness/until.js";
 
 const FILES = path.join(ROOT, "examples/monitoring");
@@ -85,9 +86,13 @@ describe("examples/monitoring", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  it("alerts and dashboard query only metrics and labels that a node exports", () => {
+  it("alerts and dashboard query only metrics and labels that a node exports", async () => {
+    const server = await Server.create();
+    server.run(SERVER);
+    await server.serves();
+    const all = `${metrics}\n${await (await server.admin("/metrics")).text()}`;
     const names = new Set(
-      [...metrics.matchAll(/^(?:# TYPE )?(nornicdb_\w+)/gm)].map(([, name]) => name),
+      [...all.matchAll(/^(?:# TYPE )?(nornicdb_\w+)/gm)].map(([, name]) => name),
     );
     const labelled = new Set(
       [...metrics.matchAll(/^(nornicdb_\w+)\{(.+)\} /gm)].flatMap(([, name, labels = ""]) =>
