@@ -11,6 +11,7 @@ import {
   hostApplicationNode,
 } from "../../pkg/wiring/sqlite/node/application-node.js";
 import { EXIT } from "../exit-codes.js";
+import { killIfInStatement, whenBlocked } from "./abandoned-statement.js";
 import type { RunOptions } from "./command-line.js";
 import { CommandLauncher } from "./launcher.js";
 import { handleSignals } from "./signals.js";
@@ -62,6 +63,11 @@ export async function runMember(
   });
   supervisor = started;
   hosted.importListeners.add(() => started.onImported());
+  let isBlocked = false;
+  void whenBlocked(hosted, logger).then(() => {
+    isBlocked = true;
+    started.stop("SIGTERM");
+  });
   const code = await supervise(hosted, started, instances).catch(async (error: unknown) => {
     // The cause of a failed start matters more than its consequences.
     await hosted.close().catch(() => {});
@@ -69,13 +75,15 @@ export async function runMember(
   });
   started.stop("SIGTERM");
   await started.stopped;
+  if (isBlocked) killIfInStatement(hosted);
   setTimeout(() => {
     const text = `Shutdown timed out after ${CLOSE_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`;
     logger.log("error", "stop_forced", text);
+    killIfInStatement(hosted);
     process.exit(EXIT.internal);
   }, CLOSE_TIMEOUT_MS);
   await hosted.close();
-  return code;
+  return isBlocked ? EXIT.internal : code;
 }
 
 /** @throws Error if the database cannot be set up */

@@ -742,6 +742,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const { state } = this.#driver.view();
     if (this.#driver.failure !== undefined || state === "stopping") return undefined;
     const causes = [
+      ["statement_abandoned", this.#gate?.isStallAbandoned ? this.#gate.stall : undefined],
       ["backup_not_owned", this.#archive?.writeRefusal()],
       ["sync_overdue", this.#syncs.overdue],
       ["command_undecided", aborting?.undecided],

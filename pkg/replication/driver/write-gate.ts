@@ -49,6 +49,8 @@ export interface WriteGate {
   readonly groupEnd?: number | undefined;
   /** Set while the gate is stuck. The node is then unhealthy, and steps down. */
   readonly stall?: string | undefined;
+  /** True if `stall` is a statement whose result nobody can use. */
+  readonly isStallAbandoned?: boolean;
   /** True while the node should keep leading despite `stall`. */
   readonly toleratesStall?: boolean;
   /** Called before the node stops accepting proposals, to append or refuse the queued writes. */

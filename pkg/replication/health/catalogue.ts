@@ -59,6 +59,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     ...UNAVAILABLE,
     remedy: "check the disk, and look for a command that does not return",
   },
+  statement_abandoned: {
+    ...UNAVAILABLE,
+    remedy:
+      "restart this node with SIGKILL, unless nornic-replication run hosts it and ends by itself",
+  },
   state_lost: { ...UNAVAILABLE, remedy: "keep the leader running, which sends a snapshot" },
   repair_blocked: { ...UNAVAILABLE, remedy: "remove the cause, then run nornicctl verify" },
   data_corrupt: {

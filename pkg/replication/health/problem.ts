@@ -5,6 +5,7 @@ export type ProblemCode =
   | "sync_overdue"
   | "command_undecided"
   | "apply_stalled"
+  | "statement_abandoned"
   | "state_lost"
   | "repair_blocked"
   | "data_corrupt"

@@ -102,3 +102,10 @@ export function writeStandardError(text: string): void {
     // A closed or full pipe must not fail the application.
   }
 }
+
+/** Ends the process although a thread is in native code, for which `process.exit` would wait. */
+export function killOwnProcess(): never {
+  process.kill(process.pid, "SIGKILL");
+  // The first process of a container ignores the signals that it sends itself, but not a fault.
+  process.abort();
+}

@@ -81,6 +81,10 @@ export class ExecutionGate implements WriteGate {
     return this.#state.stall;
   }
 
+  get isStallAbandoned(): boolean {
+    return this.#state.abandoned?.isStalled === true;
+  }
+
   get toleratesStall(): boolean {
     return toleratesStall(this.#newStep());
   }
@@ -148,6 +152,7 @@ export class ExecutionGate implements WriteGate {
       executesFirst: level >= EXECUTE_FIRST_LEVEL,
       allowsLocal: level >= LOCAL_TRANSACTION_LEVEL,
       runningStatement: this.#statements?.running,
+      statements: this.#statements,
       isConnected: this.#host.isConnected,
       state: this.#state,
       effects: [],

@@ -43,6 +43,8 @@ import { ReplicaSnapshots } from "./snapshots.js";
 import { closedError, startSqliteThread, type Thread } from "./thread.js";
 import { WalSpace } from "./wal-space.js";
 
+const BUSY_WRITER_MS = 1_000;
+
 export interface SqliteMachineDeps extends WriterSetup {
   /** The bundle of `sqlite-worker.ts`. */
   readonly program: URL;
@@ -96,6 +98,8 @@ export class SqliteMachine implements StateMachine {
     walBytes: () => statSync(`${this.file}-wal`).size,
     reportProgress: () => this.#writer.calls.onProgress?.(),
   });
+  #synced: Position | undefined;
+  #syncing: Promise<Position> | undefined;
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -244,14 +248,26 @@ export class SqliteMachine implements StateMachine {
     return this.#status.position;
   }
 
-  /** The node asks about once per second, which is often enough to sync. */
+  /**
+   * The node asks about once per second, which is often enough to sync. A status report must not wait
+   * for a long statement, so a busy writer leaves it at the position of the last sync.
+   */
   durablePosition(): Promise<Position> {
     void this.#walSpace.check();
-    return this.flush();
+    const durable = deferred<Position>();
+    const cancel = systemTimers.after(BUSY_WRITER_MS, () => {
+      if (this.#synced !== undefined) durable.resolve(this.#synced);
+    });
+    this.#syncing ??= this.flush().finally(() => {
+      this.#syncing = undefined;
+    });
+    this.#syncing.then(durable.resolve, durable.reject);
+    return durable.promise.finally(cancel);
   }
 
-  flush(): Promise<Position> {
-    return this.#writer.calls.call("flush", []);
+  async flush(): Promise<Position> {
+    this.#synced = await this.#writer.calls.call("flush", []);
+    return this.#synced;
   }
 
   /** On a nearly full disk, the node asks for this once per second, and may not ask for a sync. */
@@ -284,6 +300,7 @@ export class SqliteMachine implements StateMachine {
       await writeAndClose(nodeFileSystem().open(received, "write"), chunks);
       await this.#attaching;
       this.#setStatus(await this.#writer.calls.call("restore", [received, expected]));
+      this.#synced = this.#status.position;
       this.content.isSuspect = false;
       this.feed.reset(this.#status.position);
       return this.#status.position;

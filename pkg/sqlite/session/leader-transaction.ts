@@ -148,8 +148,9 @@ export class LeaderTransaction {
     rowsMax?: number,
   ): Promise<PackedResult> {
     const params = stringify(values);
-    if (Buffer.byteLength(sql) + Buffer.byteLength(params) > ENTRY_LIMITS.resultBytesMax) {
-      const message = "the statement was not run: with blobs in base64, it exceeds 16 MiB";
+    const bytes = Buffer.byteLength(sql) + Buffer.byteLength(params);
+    if (bytes > ENTRY_LIMITS.resultBytesMax) {
+      const message = `the statement has ${bytes} bytes and was not run; the limit is 16 MiB, and a blob counts 4/3 of its size: split the value`;
       throw new ReplicationError("TOO_LARGE", message);
     }
     const request = { kind, id: this.#id, sql, params, ...(rowsMax && { rowsMax }) };
@@ -382,6 +383,7 @@ export class LeaderTransaction {
     const timeoutMs = this.#deps.commitTimeoutMs;
     const request: GateRequest = { kind: "rollback", id, isUnused: name === "granted" };
     this.#id = "";
+    this.#deps.localWriter.statements.abandon(id);
     if (name === "local") this.#deps.localWriter.calls.tell("endLocal", [id]);
     // If the request is lost, the lock expires.
     this.#deps.replicator.order(COORDINATE_ACTION, { request, timeoutMs }).catch(() => {});

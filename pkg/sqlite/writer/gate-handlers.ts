@@ -19,7 +19,8 @@ export function gateHandlers(writer: Writer) {
         mayBeStale: speculation.mayBeStale,
       })),
     begin: (request: BeginRequest) => writer.speculate((one) => one.begin(request)),
-    statement: (request: StatementRequest) => writer.speculate((one) => one.statement(request)),
+    statement: (request: StatementRequest) =>
+      writer.statements.serve(() => writer.speculate((one) => one.statement(request))),
     /** LT-2: a local transaction of the next holder may have overtaken this call. */
     discard(transaction: string | undefined): void {
       if ((writer.localId ?? transaction) === transaction) writer.discard();

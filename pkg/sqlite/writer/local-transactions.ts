@@ -20,10 +20,12 @@ export function localHandlers(writer: () => Writer) {
   const isOpen = (id: string): boolean => LOCAL_RULES.isOwner(writer().localId, id);
   return {
     /** @returns the last command that the transaction sees; undefined if it must run on the leader */
-    beginLocal: (request: LocalBegin): number | undefined =>
-      request.engine === writer().engine
-        ? writer().speculate((one) => one.beginLocal(request))
-        : undefined,
+    beginLocal(request: LocalBegin): number | undefined {
+      if (request.engine !== writer().engine) return undefined;
+      const commandIndex = writer().speculate((one) => one.beginLocal(request));
+      if (commandIndex !== undefined) writer().statements.begin(request.id);
+      return commandIndex;
+    },
 
     /** Never throws. */
     localStatement(request: StatementRequest): StatementResponse {

@@ -116,20 +116,25 @@ export class SimWriter implements StateMachine {
       await delay(timers, random.below(3));
       const { run } = Executor.prototype;
       const before = this.statements.value;
+      const { statements } = this;
       let ms = 0;
+      let serving = 0;
       Executor.prototype.run = function (info, ...rest) {
         ms += Number(/takes (\d+)/.exec(info.sql)?.[1] ?? 0);
+        serving = Number(statements.isServing);
         return run.call(this, info, ...rest);
       };
       try {
         return work();
       } finally {
         Executor.prototype.run = run;
-        // A local statement still counts as running.
+        // The statement still counts as running.
         const running = Number(ms > 0 && this.statements.value !== before);
         this.statements.memory[0] -= running;
+        this.statements.memory[2] += serving;
         if (ms > 0) await delay(timers, ms);
         this.statements.memory[0] += running;
+        this.statements.memory[2] -= serving;
       }
     });
     this.#last = result.catch(() => {});

@@ -72,6 +72,7 @@ export class SteppedGate {
   lastResponse: unknown;
   allowsLocal = true;
   runningStatement: number | undefined;
+  readonly statements = { isAbandoned: false, isServing: false };
   readonly #options: GateOptions;
   readonly #state = initialState();
   readonly #requestIds: string[] = [];
@@ -169,6 +170,7 @@ export class SteppedGate {
       executesFirst,
       allowsLocal,
       runningStatement,
+      statements: this.statements,
       view: this.view as CoreView,
     };
     const isConnected = (id: string) => this.connected.has(id);

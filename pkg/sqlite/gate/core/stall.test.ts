@@ -69,6 +69,35 @@ describe("a stall", () => {
   });
 });
 
+describe("UW-2 a statement whose transaction has ended", () => {
+  const { abandonedQueryMs } = SQLITE_LIMITS;
+  const ticks = (gate: SteppedGate) => [0, abandonedQueryMs, 1].map((ms) => gate.after(ms, "tick"));
+
+  it.each([
+    ["is a stall after a short grace", true, [[], ["stalled", "discard", "tx: CONFLICT"], []]],
+    ["is no stall while it waits behind a write that is being applied", false, [[], [], []]],
+  ])("%s", (_, isServing, effects) => {
+    const gate = locked();
+    gate.statement("tx");
+    gate.statements.isServing = isServing;
+    expect(ticks(gate).flat()).toEqual([]);
+    gate.request("rollback", "tx");
+    expect(ticks(gate)).toEqual(effects);
+  });
+
+  it("does not shorten the time of the next local statement", () => {
+    const gate = new SteppedGate();
+    gate.runningStatement = 1;
+    gate.statements.isAbandoned = true;
+    expect(ticks(gate)).toEqual([[], ["stalled"], []]);
+    gate.runningStatement = 3;
+    expect(ticks(gate)).toEqual([[], ["stalled"], []]);
+    gate.runningStatement = 5;
+    gate.statements.isAbandoned = false;
+    expect(ticks(gate).flat()).toEqual([]);
+  });
+});
+
 describe("a failed call", () => {
   it.each([
     ["lets the next leader run a short write", 0, "NO_LEADER"],

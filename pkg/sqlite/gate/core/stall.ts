@@ -10,17 +10,43 @@ import type { GateStep, Queued, WriterPhase } from "./state.js";
 export function detectStall(step: GateStep): void {
   const { state, effects, nowMs, options, runningStatement: id } = step;
   if (state.localStatement?.id !== id) {
-    if (state.localStatement !== undefined) state.stall = undefined;
+    if (state.localStatement !== undefined) clearStall(state);
     state.localStatement = id === undefined ? undefined : { id, sinceMs: nowMs };
   }
+  if (options.applyTimeoutMs === 0) return;
+  detectAbandonment(step);
   const { writer, stall, localStatement } = state;
   const call = writer.name === "idle" ? undefined : writer;
   const sinceMs = (localStatement ?? call)?.sinceMs;
-  if (sinceMs === undefined || stall !== undefined || options.applyTimeoutMs === 0) return;
+  if (sinceMs === undefined || stall !== undefined) return;
   const limitMs = Math.max(options.applyTimeoutMs, call?.timeoutMs ?? 0);
   if (nowMs - sinceMs < limitMs) return;
   state.stall = `the SQLite writer is stalled: a write that is not in the log has run for ${limitMs / 1_000} s`;
   effects.push({ kind: "stalled" });
+}
+
+/** UW-2: nobody can use the result of such a statement, so it gets no time beyond a short grace. */
+function detectAbandonment(step: GateStep): void {
+  const { state, effects, nowMs } = step;
+  if (!isAbandoned(step) || state.abandoned?.isStalled) return;
+  state.abandoned ??= { sinceMs: nowMs, isStalled: false };
+  if (nowMs - state.abandoned.sinceMs < SQLITE_LIMITS.abandonedQueryMs) return;
+  state.abandoned.isStalled = true;
+  state.stall =
+    "the SQLite writer is stalled: it still runs a query or a write whose transaction has ended, as when its process dies, and cannot be interrupted";
+  effects.push({ kind: "stalled" });
+}
+
+function isAbandoned({ state, statements }: GateStep): boolean {
+  if (state.localStatement !== undefined) return statements?.isAbandoned === true;
+  return (
+    state.writer.name !== "idle" && state.holder === undefined && statements?.isServing === true
+  );
+}
+
+export function clearStall(state: GateStep["state"]): void {
+  state.stall = undefined;
+  state.abandoned = undefined;
 }
 
 /**
@@ -32,7 +58,7 @@ export function toleratesStall({ state, nowMs, options }: GateStep): boolean {
   const { applyTimeoutMs, commitTimeoutMs } = options;
   const isAwaited = ({ heardMs }: { readonly heardMs: number }): boolean =>
     nowMs - heardMs < Math.max(commitTimeoutMs, SQLITE_LIMITS.silentMs);
-  if (stall === undefined) return false;
+  if (stall === undefined || state.abandoned?.isStalled) return false;
   if (state.localStatement !== undefined)
     return holder?.isLocal === true && !holder.isRemote && isAwaited(holder);
   if (writer.name === "serving") return holder !== undefined && isAwaited(holder);

@@ -111,6 +111,8 @@ export interface GateState {
   localStatement: { readonly id: number; readonly sinceMs: number } | undefined;
   /** Set while that statement, or the writer's call, has exceeded its timeout. */
   stall: string | undefined;
+  /** Set from the first tick at which the running statement had outlived its transaction. */
+  abandoned: { readonly sinceMs: number; isStalled: boolean } | undefined;
   /** The groups for which the next group, or the next grant, waits. */
   flights: Flight[];
   appendedMs: number;
@@ -215,6 +217,7 @@ export interface GateStep {
   readonly allowsLocal: boolean;
   /** See `StatementCounter.running`. */
   readonly runningStatement: number | undefined;
+  readonly statements: { readonly isAbandoned: boolean; readonly isServing: boolean } | undefined;
   readonly isConnected: (node: NodeId) => boolean;
   readonly state: GateState;
   readonly effects: GateEffect[];
@@ -231,6 +234,7 @@ export function initialState(): GateState {
     writer: IDLE,
     localStatement: undefined,
     stall: undefined,
+    abandoned: undefined,
     flights: [],
     appendedMs: 0,
     holder: undefined,

@@ -19,7 +19,7 @@ import { advanceHandovers, planHandover } from "./handover.js";
 import { discard, expire, grant, markActive, passesLock, refuseWaiter } from "./lock.js";
 import { onRequest } from "./requests.js";
 import { leads } from "./rules.js";
-import { abandonCall, detectStall, failCall, toleratesStall } from "./stall.js";
+import { abandonCall, clearStall, detectStall, failCall, toleratesStall } from "./stall.js";
 import { type GateInput, type GateStep, IDLE, isIdle, type TimerName } from "./state.js";
 
 const LOCK_CHECK_MS = 50;
@@ -131,7 +131,7 @@ function onWriterResponse(
   const { writer: call } = state;
   invariant(call.name !== "idle", "the writer responds only to a call");
   state.writer = IDLE;
-  state.stall = undefined;
+  clearStall(state);
   if (call.name === "abandoned") return;
   if (input.kind === "writer_failed") failCall(step, call, input.error);
   else if (input.kind === "executed") {
