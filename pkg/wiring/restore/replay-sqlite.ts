@@ -19,7 +19,7 @@ interface Replica {
   close(): Awaitable<void>;
 }
 
-interface ReplayHooks<R> {
+export interface ReplayHooks<R> {
   onSnapshot?(replica: R): Promise<void>;
   onReplayed?(replica: R): Promise<void>;
 }

@@ -5,9 +5,8 @@ import type { Repository } from "../../../../pkg/backup/index.js";
 import type { RecoveryPlan } from "../../../../pkg/backup/recovery/plan.js";
 import { originOf } from "../../../../pkg/backup/recovery/replay.js";
 import { type Digest, StateMachineError } from "../../../../pkg/replication/ports/index.js";
-import { ScratchReplica } from "../../../../pkg/sqlite/replica/scratch-replica.js";
-import { replaySqlite } from "../../../../pkg/wiring/restore/replay-sqlite.js";
 import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
+import { trialReplay } from "../../../../pkg/wiring/restore/trial-replay.js";
 import type { Io } from "../../io.js";
 import { withTemporaryDirectory } from "./open-backup.js";
 
@@ -36,7 +35,7 @@ export async function verifySqlite(
   const content = await backupContent(plan, repository, { onProgress: io.progress });
   let digest: Digest | undefined;
   const obstacle = await withTemporaryDirectory(sizeBytes, (directory) =>
-    replaySqlite((onCall) => new ScratchReplica(join(directory, "main.db"), onCall), content, {
+    trialReplay(join(directory, "main.db"), content, {
       async onSnapshot(replica) {
         if (expected && isRedundant && !isDeepStrictEqual(await replica.digest(), expected))
           throw invalid("the snapshot differs from what the log before it produces");

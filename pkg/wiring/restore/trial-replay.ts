@@ -1,0 +1,16 @@
+import { ScratchReplica } from "../../sqlite/replica/scratch-replica.js";
+import {
+  type ReplayHooks,
+  type ReplayObstacle,
+  replaySqlite,
+  type SqliteContent,
+} from "./replay-sqlite.js";
+
+/** Replays a SQLite backup in the calling thread, into a file that the caller then deletes. */
+export function trialReplay(
+  file: string,
+  content: SqliteContent,
+  hooks: ReplayHooks<ScratchReplica>,
+): Promise<ReplayObstacle | undefined> {
+  return replaySqlite((onCall) => new ScratchReplica(file, onCall), content, hooks);
+}
