@@ -7,6 +7,7 @@ import { type Environment, LocalCluster, loopback } from "../launcher/index.js";
 import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.js";
 import type { Controlled } from "./control.js";
 import { Links } from "./links.js";
+import { type Application, obstacleToCopies, updateCopy } from "./member-directory.js";
 import type { NodeInfo } from "./node-status.js";
 import { DEFAULT_PRIMARY_REGION, type Plan, type PlannedNode } from "./plan.js";
 
@@ -36,6 +37,8 @@ export class Supervisor implements Controlled {
   readonly #links: Links;
   readonly #runs = new Map<string, Run>();
   #isClosing = false;
+  /** Defined if each member works in its own copy of it. */
+  #application: Application | undefined;
 
   constructor(plan: Plan, print: (line: string) => void) {
     this.#plan = plan;
@@ -89,6 +92,7 @@ export class Supervisor implements Controlled {
 
   async startAll(): Promise<void> {
     for (const { id } of this.#plan.nodes) this.#links.reset(id);
+    if (this.#plan.isSupervised) this.#chooseDirectories();
     await Promise.all(this.#plan.nodes.map(({ id }) => this.#start(id)));
   }
 
@@ -128,9 +132,24 @@ export class Supervisor implements Controlled {
       NORNIC_LAUNCHER_PRIMARY_REGION: DEFAULT_PRIMARY_REGION,
       NORNIC_TRIAL: "1",
     };
+    const copy = this.#application && path.join(this.#plan.dataDir, `${id}.app`);
+    if (this.#application && copy) updateCopy(this.#application, copy);
     this.#track(
       id,
-      spawnCommand(command, environment, (line) => this.#print(`${id} | ${line}`)),
+      spawnCommand(command, environment, (line) => this.#print(`${id} | ${line}`), copy),
+    );
+  }
+
+  #chooseDirectories(): void {
+    const { dataDir, nodes } = this.#plan;
+    const command = nodes[0]?.command.slice(nodes[0].command.indexOf("--") + 1) ?? [];
+    const application = { directory: process.cwd(), dataDir, command, env: process.env };
+    const obstacle = obstacleToCopies(application);
+    if (obstacle === undefined) this.#application = application;
+    this.#print(
+      obstacle === undefined
+        ? `each node runs in its own copy of this directory, ${path.join(dataDir, "NODE.app")}`
+        : `the nodes share this directory, so a failover here loses no file: ${obstacle}`,
     );
   }
 

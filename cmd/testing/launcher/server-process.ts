@@ -134,12 +134,14 @@ export function spawnCommand(
   [command, ...args]: readonly string[],
   environment: Environment,
   onLine: (line: string) => void,
+  cwd?: string,
 ): ProcessHandle {
   const detached = process.platform !== "win32";
   const env = { ...process.env, ...environment };
   const child = spawn(command as string, args, {
     stdio: ["ignore", "pipe", "pipe"],
-    env,
+    env: cwd === undefined ? env : { ...env, PWD: cwd },
+    cwd,
     detached,
   });
   for (const input of [child.stdout, child.stderr]) createInterface({ input }).on("line", onLine);

@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
@@ -198,7 +198,8 @@ it("runs one instance under the launcher, and another after a kill", async () =>
   const flags = `--run --cluster-port ${await freePorts(3)} --http-port 0 --port 0`.split(" ");
   machine.write(
     "app.cjs",
-    `require("http").createServer().listen(process.env.PORT); console.log("up")`,
+    `require("http").createServer().listen(process.env.PORT);
+    require("fs").writeFileSync(__dirname + "/upload", "", { flag: "wx" }); console.log("up")`,
   );
   const launcher = machine.node([LAUNCHER, "cluster", ...flags, "app.cjs"]);
   try {
@@ -211,6 +212,9 @@ it("runs one instance under the launcher, and another after a kill", async () =>
     expect(await machine.node([LAUNCHER, "cluster", "kill", active]).exited).toBe(0);
     await until("another instance starts", async () => starts().length > before.length, POLLS);
     expect(starts().at(-1)).not.toContain(active);
+    // Each member has its own directory, so the successor has created the file again.
+    expect(existsSync(machine.at("upload"))).toBe(false);
+    expect(existsSync(machine.at(`data/cluster/${active}.app/upload`))).toBe(true);
     expect(launcher.lines.filter((line) => line.includes("[application_standby]"))).not.toEqual([]);
   } finally {
     await launcher.signal("SIGTERM");
