@@ -45,11 +45,12 @@ module.exports = {
     `format sql file api writer gate scan session replica adoption node remote listener orm
       drivers`.split(/\s+/),
   ),
+  "pkg/files": "runtime runtime/node replication data-dir threads sqlite",
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
   "pkg/hrana": "runtime replication/{errors,client/member-calls} sqlite admin",
   "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
-    state-machine sqlite admin hrana`,
+    state-machine sqlite files admin hrana`,
 
   // The built-in state machines
   "pkg/storage/values": "",

@@ -54,6 +54,7 @@ export const AREAS = [
   ["pkg/database/", QUERIES],
   ["pkg/storage/", [...QUERIES, "storage", "region", "test/compat/", "test/guarantees/"]],
   ["pkg/hrana/", ["sqlite", "hrana"]],
+  ["pkg/files/", ["simulation/files", "sqlite/files-", "sqlite/run"]],
   ["pkg/sqlite/", SQLITE],
   ["pkg/wiring/sqlite/", SQLITE],
   ["pkg/supervisor/", ["supervisor", ...APPLICATION]],

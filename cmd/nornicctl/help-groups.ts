@@ -6,7 +6,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Monitor:": ["status", "wait", "explain", "lag", "history", "verify", "report"],
   "Query and load data:": ["cypher", "sql", "import", "export", "transactions"],
   "Configure and maintain:": ["config", "user", "rollout", "upgrade", "reclaim"],
-  "Back up and restore:": ["backup", "restore", "snapshot", "sqlite"],
+  "Back up and restore:": ["backup", "restore", "snapshot", "sqlite", "files"],
   "Manage a Raft cluster:": ["member", "transfer-leader", "step-down"],
   "Manage a pair:": ["switchover", "failover", "promote"],
   "Manage regions:": ["region", "conflicts"],

@@ -14,6 +14,7 @@ import { Client, type ClientOptions } from "./client.js";
 import { addBackupCommands } from "./commands/backup/commands.js";
 import { conflictList, conflictResolve, conflictShow } from "./commands/conflicts.js";
 import { TOPICS, type Topic } from "./commands/explain/explanation.js";
+import { addFileCommands } from "./commands/files/commands.js";
 import {
   keepReplica,
   memberAdd,
@@ -178,13 +179,8 @@ function buildProgram(io: Io, print: Print): Command {
   addSetAsideCommands(program, actions);
   addSnapshotCommands(program, actions);
   addBackupCommands(program, { io, print, withSettings, count });
-  addSqliteCommands(program, {
-    io,
-    print,
-    withSettings,
-    count,
-    clientOf: (one) => clientOf(one, io),
-  });
+  for (const add of [addSqliteCommands, addFileCommands])
+    add(program, { io, print, withSettings, count, clientOf: (one) => clientOf(one, io) });
   addConfigCommands(program, actions);
   addDoctor(program, actions);
   addSocketOption(program);
@@ -197,7 +193,8 @@ function addSocketOption(command: Command): void {
   for (const subcommand of command.commands) addSocketOption(subcommand);
   const existing = command.options.find(({ long }) => long === "--data-dir");
   // Released subcommands fall back to an address. An import must never reach another node.
-  if (command.parent?.name() === "sqlite") existing?.implies({ usesOnlySocket: true });
+  if (/^(sqlite|files)$/.test(command.parent?.name() ?? ""))
+    existing?.implies({ usesOnlySocket: true });
   // `snapshot info` only reads its argument.
   if (command.commands.length > 0 || existing || command.name() === "info") return;
   const option = new Option(

@@ -5,6 +5,7 @@ import type { ProcessGroup } from "../../pkg/runtime/node/process-group.js";
 import { hasInEnvironment, listProcesses } from "../../pkg/runtime/node/processes.js";
 import type { Exit, Observation } from "../../pkg/supervisor/core/state.js";
 import type { Instance } from "../../pkg/supervisor/instance.js";
+import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
 import type { RunOptions } from "./command-line.js";
 import { HealthCheck } from "./health-check.js";
@@ -17,6 +18,7 @@ const OPEN_WAIT_MS = 30_000;
 export interface InstanceDeps {
   readonly options: RunOptions;
   readonly clients: HostedNode["clients"];
+  readonly files: Pick<ApplicationFiles, "settle">;
   readonly logger: Logger;
   readonly facts: InstanceFacts;
   defect(): Observation["defect"];
@@ -73,10 +75,11 @@ export class CommandInstance implements Instance {
     return { listener, checkFailure, ...this.#eventLoop(), defect: defect() };
   }
 
-  settle(): Promise<void> {
+  async settle(): Promise<void> {
     this.#judgeFiles(true, true);
     this.unreplicatedWrites = undefined;
-    return this.fence();
+    await this.fence();
+    await this.#deps.files.settle();
   }
 
   /** A process manager starts the server in a session of its own, but passes the variables on. */

@@ -11,6 +11,7 @@ import type { Logger } from "../../pkg/runtime/index.js";
 import type { Observation } from "../../pkg/supervisor/core/state.js";
 import type { Launcher } from "../../pkg/supervisor/instance.js";
 import type { ApplicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
 import type { RunOptions } from "./command-line.js";
 import { CommandInstance } from "./instance.js";
@@ -18,6 +19,7 @@ import { InstanceFacts } from "./instance-facts.js";
 
 interface LauncherDeps {
   readonly hosted: HostedNode;
+  readonly files: ApplicationFiles;
   readonly settings: ApplicationSettings;
   readonly options: RunOptions;
   readonly logger: Logger;
@@ -53,16 +55,18 @@ export class CommandLauncher implements Launcher {
     }
   }
 
-  async prepare(): Promise<void> {
+  async prepare(term: number | undefined, signal: AbortSignal): Promise<void> {
+    await this.#deps.files.prepare(term, signal);
     this.#hadDefect = this.#defect() !== undefined && (await this.#deps.hasTables());
   }
 
   start(term: number | undefined): CommandInstance {
-    const { hosted, options, logger } = this.#deps;
+    const { hosted, files, options, logger } = this.#deps;
     const facts = new InstanceFacts(this.#local("instance"), this.#file);
     const defect = (): Observation["defect"] => this.#defect();
+    files.onInstanceStarted();
     this.instance = new CommandInstance(
-      { clients: hosted.clients, options, logger, facts, defect },
+      { clients: hosted.clients, files, options, logger, facts, defect },
       term,
     );
     return this.instance;

@@ -6,6 +6,11 @@ import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { awaitFirstStart } from "../../pkg/supervisor/first-start.js";
 import { Supervisor } from "../../pkg/supervisor/supervisor.js";
 import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
+import { severalWriters } from "../../pkg/wiring/sqlite/file-settings.js";
+import {
+  ApplicationFiles,
+  checkListedPaths,
+} from "../../pkg/wiring/sqlite/node/application-files.js";
 import {
   type HostedNode,
   hostApplicationNode,
@@ -40,6 +45,8 @@ export async function runMember(
   const { config, isLogLevelSet } = settings;
   const logger = isLogLevelSet ? settings.logger : PLAIN_LOGGER;
   if (instances === "one") checkSinglePrimary(config);
+  else if (settings.files.listed.length > 0) throw severalWriters("--instances all");
+  checkListedPaths(settings);
   let launcher: CommandLauncher | undefined;
   let supervisor: Supervisor | undefined;
   // Until the node exists, it has nothing to hand over, and may be waiting for its directory's lock.
@@ -49,8 +56,14 @@ export async function runMember(
     forward: (signal) => launcher?.instance?.signal(signal),
   });
   const hosted = await hostApplicationNode(settings, { isSupervised: true });
+  const closeAndThrow = async (error: unknown): Promise<never> => {
+    // The cause of a failed start matters more than its consequences.
+    await hosted.close().catch(() => {});
+    throw error;
+  };
+  const files = await ApplicationFiles.open(hosted, settings, logger).catch(closeAndThrow);
   const hasTables = async (): Promise<boolean> => (await progressOf(hosted.node)) > 0;
-  launcher = new CommandLauncher({ hosted, settings, options, logger, hasTables });
+  launcher = new CommandLauncher({ hosted, files, settings, options, logger, hasTables });
   const started = new Supervisor({
     node: hosted.node,
     instances,
@@ -68,11 +81,7 @@ export async function runMember(
     isBlocked = true;
     started.stop("SIGTERM");
   });
-  const code = await supervise(hosted, started, instances).catch(async (error: unknown) => {
-    // The cause of a failed start matters more than its consequences.
-    await hosted.close().catch(() => {});
-    throw error;
-  });
+  const code = await supervise(hosted, started, instances).catch(closeAndThrow);
   started.stop("SIGTERM");
   await started.stopped;
   if (isBlocked) killIfInStatement(hosted);

@@ -1,5 +1,6 @@
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../pkg/base/message-of.js";
 import { localSocket } from "../../pkg/data-dir/layout.js";
 import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
 import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
@@ -10,6 +11,7 @@ import {
 } from "../../pkg/wiring/sqlite/application-settings.js";
 import { EXIT } from "../exit-codes.js";
 import type { RunOptions } from "./command-line.js";
+import { synchronizeFiles } from "./once-files.js";
 import { handleSignals } from "./signals.js";
 import { describeExit, startCommand } from "./start-command.js";
 
@@ -19,10 +21,7 @@ const NODE_WAIT = { pollMs: 100, pollsMax: 50 };
 const STATUS = { notExecutable: 126, notFound: 127, signalBase: 128 };
 
 /** @returns the command's exit status */
-export async function runOnce(
-  { command, stopTimeoutMs }: RunOptions,
-  settings: ApplicationSettings,
-): Promise<number> {
+export async function runOnce(options: RunOptions, settings: ApplicationSettings): Promise<number> {
   const { dataDir } = settings.config;
   if (!(await awaitNode(localSocket(settings.config)))) {
     writeStandardError(
@@ -30,6 +29,25 @@ export async function runOnce(
     );
     return EXIT.unreachable;
   }
+  if (settings.files.listed.length === 0) return runCommand(options, settings);
+  const synchronize = (outcome: string): Promise<number> =>
+    synchronizeFiles(localSocket(settings.config)).catch((error: unknown) => {
+      throw new Error(`${outcome}: ${messageOf(error)}`);
+    });
+  const setAside = await synchronize("The command was not run");
+  const status = await runCommand(options, settings);
+  if ((await synchronize("The command has run, but its files may not be replicated")) === setAside)
+    return status;
+  writeStandardError(
+    "nornic-replication: The command has changed replicated files on a member that does not run the application, so they were set aside. Its writes to the database stay. To keep the files, see nornicctl files list --set-aside, and run nornicctl files publish SET\n",
+  );
+  return status || EXIT.failed;
+}
+
+async function runCommand(
+  { command, stopTimeoutMs }: RunOptions,
+  settings: ApplicationSettings,
+): Promise<number> {
   const kill = (): void => processes.signal("SIGKILL");
   handleSignals({
     kill,

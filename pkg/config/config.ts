@@ -209,6 +209,8 @@ export interface Config {
   readonly configFile?: string | undefined;
   /** The path that the SQLite drivers replace; absent unless `sqlite_file` is set. */
   readonly sqliteFile?: string | undefined;
+  /** The paths that `run` replicates; absent unless `files` lists any. */
+  readonly files?: readonly string[] | undefined;
   /** The listener for libSQL clients; absent unless `hrana.addr` is set. */
   readonly hrana?: Pick<EndpointConfig, "address"> | undefined;
   readonly http: HttpConfig;
@@ -362,6 +364,7 @@ function fromValues(v: Values, derived: Derived): Config {
     ...adminConfig(v),
     ...(derived.configFile && { configFile: derived.configFile }),
     ...(v.sqlite_file && { sqliteFile: v.sqlite_file }),
+    ...(v.files?.length ? { files: v.files } : {}),
     ...(v["hrana.addr"] && { hrana: { address: v["hrana.addr"] } }),
     http: httpConfig(v),
     scrubIntervalMs: v.scrub_interval,

@@ -76,10 +76,15 @@ export const SETTINGS = {
     path,
     "Path that an application opens with its SQLite driver, and for which it gets the replicated database. An existing file is adopted. The default of `data_dir` is then this path with `.nornic` appended, unless `./data` exists.",
   ),
-  sqlite_local_files: optional(
+  files: optional(
     list(path),
-    "Other database files that the application may write without a warning, although they are not replicated. An item is a file or a directory, and `*` matches any text.",
+    "Files and directories of the application that `run` replicates with its database. Spell them alike on every member.",
   ),
+  local_files: optional(
+    list(path),
+    "Files and directories that stay on their machine without a warning, also below one in `files`. `*` matches any text.",
+  ),
+  sqlite_local_files: optional(list(path), "Further items for `local_files`."),
   lock_timeout: setting(
     duration({ minMs: 0, maxMs: DAY }),
     "0s",
@@ -764,6 +769,8 @@ type LaterSetting =
   | "backup.s3.access_key_id_file"
   | "bolt.receive_timeout"
   | "sqlite_file"
+  | "files"
+  | "local_files"
   | "sqlite_local_files"
   | "cluster.primary_region"
   | "cluster.release_id"

@@ -27,6 +27,8 @@ export const FILES = {
   /** The files through which other processes of the machine use a running node. */
   local: "local",
   wal: "wal",
+  /** The record of an application's files on this member, and those that were set aside. */
+  replicatedFiles: "replicated-files",
   /** This empty node must not bootstrap a cluster or a pair. */
   rejoining: "rejoining",
   /**
@@ -68,6 +70,12 @@ export const localSocket = ({ dataDir }: Pick<DataDirectories, "dataDir">): stri
 /** The named pipes through which that node's clients send statements. */
 export const pipeDirectory = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, FILES.local, "pipes");
+
+export const replicatedFilesDirectory = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, FILES.replicatedFiles);
+
+export const setAsideFilesDirectory = (directories: Pick<DataDirectories, "dataDir">): string =>
+  path.join(replicatedFilesDirectory(directories), "set-aside");
 
 export const walDirectory = ({ replicationDir }: Pick<DataDirectories, "replicationDir">): string =>
   path.join(replicationDir, FILES.wal);

@@ -75,7 +75,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
   // Set-aside data, which only an operator deletes.
   {
     movedBy: [],
-    dataDir: [SET_ASIDE_DIRECTORY, ...SET_ASIDE_LOCATIONS],
+    dataDir: [SET_ASIDE_DIRECTORY, ...SET_ASIDE_LOCATIONS, FILES.replicatedFiles],
     replicationDir: [SET_ASIDE_DIRECTORY, ...SET_ASIDE_LOCATIONS],
   },
   // Locks, and temporary files that their owner removes.

@@ -226,7 +226,7 @@ const APPLY_BATCH_LIMITS = { applyBatchEntriesMax: 512, applyBatchBytesMax: 1024
  * do so, because it does not know the type of the state machine.
  */
 function warnOfIneffectiveSettings(
-  { logKeeping, hrana, sqliteFile, cluster }: Config,
+  { logKeeping, hrana, sqliteFile, files, cluster }: Config,
   { unsupported, servesHrana, codeId }: StateKind,
   logger: Logger | undefined,
 ): void {
@@ -239,6 +239,10 @@ function warnOfIneffectiveSettings(
     const text =
       "sqlite_file has no effect: only nornic-replication/register and the SQLite drivers read it";
     logger?.log("warn", "setting_without_effect", text, { setting: "sqlite_file" });
+  }
+  if (files !== undefined) {
+    const text = "files has no effect: only nornic-replication run replicates files";
+    logger?.log("warn", "setting_without_effect", text, { setting: "files" });
   }
   if (cluster.releaseId !== undefined && codeId === undefined) {
     const text = "cluster.release_id has no effect: it applies to defineStateMachine";

@@ -13,6 +13,7 @@ import type { Io } from "../io.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, object, show, unexpected } from "../response-fields.js";
 import { backupStatus } from "./backup-status.js";
+import { filesStatus, filesText } from "./files/status.js";
 import { conflictsText, historyRows, setAsideRows } from "./history-status.js";
 import { membersText } from "./member.js";
 import { regionsText } from "./region-recovery.js";
@@ -31,6 +32,7 @@ export async function status(client: Client): Promise<CommandResult> {
   });
   const isHealthy = health.status === "ok";
   const backup = own.backup ? await backupStatus(client, object(own.backup)) : undefined;
+  const files = await filesStatus(client);
   // The cluster status of an earlier release says nothing about the backup.
   const ofLeader = leaderReport({ ...cluster, backup: backup?.report });
   const problems = clusterProblems(ownReport(own), [ofLeader]);
@@ -59,6 +61,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
     ...faultToleranceRows(object(own.fault_tolerance), cluster),
     ...(backup === undefined ? [] : [["backup", backup.text]]),
+    ...(files === undefined ? [] : [["files", filesText(files)]]),
     ...historyRows(own),
     ...setAsideRows(own),
     ...problems.filter(({ message }) => message !== own.reason).flatMap(problemRows),
@@ -80,6 +83,7 @@ export async function status(client: Client): Promise<CommandResult> {
       log,
       storage,
       backup,
+      files,
     },
     text: `${table(rows)}${members && `\n${members}`}${next}`,
   };

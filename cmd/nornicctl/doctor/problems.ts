@@ -19,6 +19,8 @@ export interface NodeExamination {
 
 /** Collects the problems of a running node and of every other member. */
 export async function examineNode(client: Client): Promise<NodeExamination> {
+  // Only a node under `run` has this route, and what it finds is among the problems.
+  await client.json("/admin/files/scan", { method: "POST", body: {} }).catch(() => {});
   const health = object((await client.json("/health", { alsoOk: [503] })).replication);
   if (health.node_id === undefined) throw unexpected(client, "/health");
   const own = ownReport(health);

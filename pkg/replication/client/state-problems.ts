@@ -39,5 +39,7 @@ export function applicationProblemsOf(replicator: object): readonly HealthProble
 /** The problems of the next start's files and of the application, which `doctor` shows everywhere. */
 export function fileProblemsOf(replicator: object): readonly HealthProblem[] {
   const codes = ["secret_not_loaded", "settings_changed", ...OF_APPLICATION];
-  return stateProblemsOf(replicator).filter(({ code }) => codes.includes(code));
+  return stateProblemsOf(replicator).filter(
+    ({ code }) => codes.includes(code) || code.startsWith("files_"),
+  );
 }

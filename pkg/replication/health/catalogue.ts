@@ -200,6 +200,18 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "put the file into a directory that the node's user can write, and restart",
   },
   sqlite_file_created: { ...WARNING, remedy: "run tools with their own SQLite on an export" },
+  files_unwritable: {
+    severity: "degraded",
+    remedy: "free space there, or let the node's user write",
+  },
+  files_not_replicated: {
+    severity: "degraded",
+    remedy: "correct the cause, or list the path in NORNICDB_LOCAL_FILES",
+  },
+  files_behind: { ...WARNING, remedy: WAIT },
+  files_set_aside: { ...WARNING, remedy: "see nornicctl files list --set-aside" },
+  files_unlisted: { ...WARNING, remedy: "list them in NORNICDB_FILES or NORNICDB_LOCAL_FILES" },
+  files_unencrypted: { ...WARNING, remedy: "set NORNICDB_BACKUP_ENCRYPTION_KEY_FILE" },
   no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },
   region_waiting: { ...WARNING, remedy: REGION_STATUS },
   region_given_up: { ...WARNING, remedy: REGION_STATUS },

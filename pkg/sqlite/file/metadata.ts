@@ -5,6 +5,7 @@ import { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
 import { StateMachineError } from "../../replication/ports/index.js";
 import type { VersionedFormat } from "../../state-machine/versions.js";
 import type { ClientFlags } from "../format/client-flags.js";
+import type { FileTotals } from "../format/files.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { quoteName } from "../sql/tokens.js";
 import { type Connection, selectColumn } from "./connection.js";
@@ -59,6 +60,8 @@ export interface Metadata {
   imported?: { readonly id: string; readonly index: number };
   /** The last executed command that a deferred foreign key failed at its commit. */
   failedCommitIndex?: number;
+  /** Present once the tables of the application's files exist. */
+  files?: FileTotals;
 }
 
 const INITIAL: Metadata = {

@@ -20,6 +20,7 @@ import {
   SCHEMA_RELOAD,
   type Step,
 } from "./execution.js";
+import { type FilesEntry, isFilesEntry } from "./files.js";
 import { type TimeZone, zoneByte } from "./time-zone.js";
 
 export const SQLITE_COMMAND = 129;
@@ -40,6 +41,7 @@ export type CommandBody =
   | readonly [kind: "chunk", checksum: string, number: number]
   | readonly [kind: "adopt", checksum: string, chunks: number]
   | readonly [kind: "stage", id: string, number: number]
+  | readonly [kind: "files", entry: FilesEntry]
   | readonly [kind: "unstage", id: string]
   | readonly [kind: "import", id: string, chunks: number, since: number | null];
 
@@ -196,6 +198,8 @@ function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
       return typeof first === "string" && isSafeCount(second) && hasChunk === (kind === "chunk");
     case "stage":
       return typeof first === "string" && isSafeCount(second) && hasChunk;
+    case "files":
+      return isFilesEntry(first);
     case "unstage":
       return typeof first === "string";
     case "import":

@@ -111,6 +111,8 @@ export type WriteClaim = {
   readonly transaction?: string;
   /** The id in the keepalives of a caller that waits without a timeout of its own. */
   readonly keepalive?: string;
+  /** It carries an application's files, and passes the write lock. `awaited`: a commit waits for it. */
+  readonly files?: "awaited" | "background";
 };
 
 /** The `verdict` of a refusal for which a connection reports `SQLITE_BUSY`. */

@@ -50,6 +50,10 @@ function describe(command: SqliteCommand, tail: () => Iterable<Entry>): CommandS
       return incomplete("the adoption of a SQLite file");
     case "import":
       return incomplete("the import of a SQLite file, which replaced the database");
+    case "files": {
+      const paths = body[1].changes.map(({ root, path }) => JSON.stringify(`${root}/${path}`));
+      return { sql: comment(`files of the application: ${paths.join(", ") || "chunks only"}`) };
+    }
     default:
       return { sql: comment(`an internal entry (${body[0]})`) };
   }

@@ -33,7 +33,15 @@ interface RowSource {
   readonly columns: string;
   readonly rowid?: string | undefined;
   readonly order?: string | undefined;
+  /** It is compared in slices although it has few rows. */
+  readonly hasLargeRows?: boolean;
 }
+
+const FILE_SOURCES: readonly RowSource[] = [
+  { name: "_nornic_files", order: "root, path" },
+  { name: "_nornic_file_chunks", order: "hash" },
+  { name: "_nornic_file_data", rowid: "id", hasLargeRows: true },
+].map((one) => ({ ...one, table: one.name, columns: "*" }));
 
 /**
  * A table's checksum goes to the shard of its name. Yields regularly, so that it can be cancelled.
@@ -85,11 +93,12 @@ function* hashRows(
 
 function rangesOf(
   connection: Connection,
-  { table, rowid, order = rowid }: RowSource,
+  { table, rowid, order = rowid, hasLargeRows }: RowSource,
   slices: readonly Slice[] | undefined,
 ): string[] {
   const ordered = order === undefined ? "" : `ORDER BY ${order}`;
-  const isLarge = `SELECT 1 FROM ${table} LIMIT 1 OFFSET ${ENTRY_LIMITS.smallTableRowsMax}`;
+  const smallRowsMax = hasLargeRows ? 0 : ENTRY_LIMITS.smallTableRowsMax;
+  const isLarge = `SELECT 1 FROM ${table} LIMIT 1 OFFSET ${smallRowsMax}`;
   if (slices === undefined || selectColumn(connection, isLarge).length === 0) return [ordered];
   const aggregate = (expression: string): bigint =>
     connection.prepare(`SELECT ${expression} FROM ${table}`).pluck().safeIntegers().get() as bigint;
@@ -108,6 +117,7 @@ function* rowSources(
   connection: Connection,
   objects: readonly SchemaObject[],
 ): Iterable<RowSource> {
+  if (readMetadata(connection).files !== undefined) yield* FILE_SOURCES;
   const encoded = new Set<string>();
   for (const object of objects) {
     const { name } = object;

@@ -77,6 +77,17 @@ export function sendLongWrite<T>(
   data: Buffer,
   claim: WriteClaim,
 ): Promise<WriteReceipt & { readonly result: T }> {
+  const send = (): Promise<WriteReceipt & { readonly result: T }> =>
+    sendAndResolve<T>(deps, write, data, claim);
+  return deps.sender.beforeCommit?.()?.then(send) ?? send();
+}
+
+function sendAndResolve<T>(
+  deps: ConnectionDeps,
+  write: LongCall,
+  data: Buffer,
+  claim: WriteClaim,
+): Promise<WriteReceipt & { readonly result: T }> {
   if (deps.resolveMs === undefined) return sendOnce(deps, write, data, claim);
   const options = { requestId: deps.sender.nextId(), ...write.options };
   return resolveOutcome(deps, write.isAbandoned, () =>

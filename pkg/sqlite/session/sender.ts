@@ -29,6 +29,8 @@ function routingOf({ transaction, keepalive }: WriteClaim): WriteRouting {
 
 /** Replicates commands and decodes their results. */
 export class Sender {
+  /** Precedes each write of a connection. If it rejects, the write is not sent. */
+  beforeCommit: (() => Promise<void> | undefined) | undefined;
   readonly #replicator: Replicator;
   readonly #header: Buffer;
   /** Counts the writes without a claim. Those with one come from connections, one at a time. */

@@ -9,6 +9,7 @@ import { wellFormed } from "../values.js";
 import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
 import { ignoredPragma, temporaryPragma } from "./ignored-pragmas.js";
 import {
+  findFileTable,
   findLocalCall,
   findLocalTable,
   INSPECTING_PRAGMAS,
@@ -154,6 +155,8 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
   const words = leadingWords(tokens);
   const remedy = UNSUPPORTED.get(verb);
   if (remedy !== undefined) throw notReplicable(verb.toUpperCase(), remedy);
+  const fileTable = /_nornic_file/i.test(sql) && findFileTable(tokens);
+  if (fileTable) throw fileTable;
   const createsTemporary = verb === "create" && isTemporary(tokens);
   // SQLite executes many pragmas while it compiles them, even under EXPLAIN.
   if (/^explain (query plan )?pragma/.test(words)) {

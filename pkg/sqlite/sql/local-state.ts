@@ -28,6 +28,16 @@ export const INTERNAL_PREFIX = "_nornic_";
 const LOCAL_TABLES = /^(dbstat|sqlite_(stat[1-4]|dbpage|temp_master|temp_schema))$/;
 const INTERNAL_TABLES = /^_nornic_(state|requests|results|session|chunks|migrations)$/;
 
+/** FS-8: an application's files may hold its keys, which an injected query must not reach. */
+export function findFileTable(tokens: readonly Token[]): Error | undefined {
+  const named = tokens.filter(({ name }) => /_nornic_file(s|_chunks|_data|_sources)\b/.test(name));
+  const tables = named.length > 0 ? tableNames(tokens) : [];
+  const token = named.find((one) => !one.isString || tables.includes(one));
+  return (
+    token && notReplicable(`the name ${token.name}`, `the prefix ${INTERNAL_PREFIX} is reserved`)
+  );
+}
+
 function isLocalTable(name: string): boolean {
   if (!name.startsWith("pragma_")) return LOCAL_TABLES.test(name);
   const pragma = name.slice("pragma_".length);

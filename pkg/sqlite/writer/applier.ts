@@ -31,7 +31,9 @@ import {
   type Execution,
   STALE,
 } from "../format/execution.js";
+import { FILES_LEVEL, type FilesEntry } from "../format/files.js";
 import { SQLITE_LIMITS } from "../limits.js";
+import { FileWriter } from "./apply-files.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
 import { Executor } from "./executor.js";
@@ -92,6 +94,7 @@ export class Applier {
   committed: Position;
   readonly #deps: ApplierDeps;
   readonly #requests: Requests;
+  readonly #files: FileWriter;
   readonly #statements: Record<"begin" | "commit" | "save" | "dataVersion", Statement>;
   readonly #sqliteVersions: Set<string>;
   /** The successful requests of the open transaction. */
@@ -107,6 +110,7 @@ export class Applier {
     this.committed = this.metadata.position;
     this.#deps = deps;
     this.#requests = new Requests(connection, this.metadata);
+    this.#files = new FileWriter(connection, this.metadata);
     this.#statements = {
       begin: connection.prepare("BEGIN IMMEDIATE"),
       commit: connection.prepare("COMMIT"),
@@ -131,6 +135,10 @@ export class Applier {
     const { requestId, timestampMs } = decoded;
     const command = held?.command ?? this.#decode(decoded);
     const execution = command?.execution;
+    if (command?.body[0] === "files") {
+      this.#applyFiles(entry, command.body[1], command.chunk);
+      return undefined;
+    }
     // The leader has looked up the request id of a command that it executed.
     const known =
       execution?.index === index ? undefined : deduplicate(this.#requests, RETRIES, index, decoded);
@@ -210,6 +218,8 @@ export class Applier {
   #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
     const command = decodeCommand(type, data);
     if (command?.body[0] === "flags" && this.metadata.level < CLIENT_FLAGS_LEVEL) return undefined;
+    if (command?.body[0] === "files" && (command.execution || this.metadata.level < FILES_LEVEL))
+      return undefined;
     if (command && isImportBody(command.body) && this.metadata.level < IMPORT_LEVEL)
       return undefined;
     if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
@@ -224,6 +234,19 @@ export class Applier {
     const { failedCommitIndex = 0 } = this.metadata;
     const isInPlace = index === actualIndex && failedCommitIndex <= base;
     return isInPlace && hasAllParts(this.connection, execution) ? error : STALE;
+  }
+
+  /**
+   * Like a marker, it is no command of the database, so an open transaction continues after it. It
+   * commits at once, because `OR ROLLBACK` in a later entry would undo it.
+   */
+  #applyFiles(entry: Entry, files: FilesEntry, bytes: Buffer | undefined): void {
+    this.begin();
+    if (this.metadata.files === undefined) this.executor.invalidateSchema();
+    const text = `[0,${JSON.stringify(this.#files.apply(files, bytes, entry.index))}]`;
+    this.#deps.onResult(entry, toResult(entry.index, { code: null, text }));
+    this.#skip(entry);
+    this.commit();
   }
 
   #raiseVersion(entry: Entry): Entry {

@@ -3,6 +3,7 @@
 import { appendFileSync } from "node:fs";
 import { sqliteCodeOf } from "../errors.js";
 import { type Connection, selectColumn, withConnection } from "../file/connection.js";
+import { createFileTables, dropFileTables, FILE_TABLES } from "../file/file-tables.js";
 import { createInternalTables, type Metadata } from "../file/metadata.js";
 import type { CommandBody } from "../format/command.js";
 
@@ -67,7 +68,7 @@ function joinChunks(
 }
 
 /**
- * Makes a plain file a replica, with this database's idempotency cache.
+ * Makes a plain file a replica, with this database's idempotency cache and the application's files.
  * @param keepsMigrations - this database's records of migrations replace those of the file
  */
 function toReplica(
@@ -79,11 +80,13 @@ function toReplica(
   withConnection(target, (replica) => {
     replica.exec("BEGIN");
     createInternalTables(replica);
+    (metadata.files ? createFileTables : dropFileTables)(replica);
     // ATTACH would fail for a file in UTF-16.
     for (const table of [
       "_nornic_requests",
       "_nornic_results",
       ...(keepsMigrations ? ["_nornic_migrations"] : []),
+      ...(metadata.files ? FILE_TABLES : []),
     ]) {
       const select = connection.prepare(`SELECT * FROM ${table}`).raw();
       const insert = replica.prepare(

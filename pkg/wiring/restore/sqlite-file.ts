@@ -7,8 +7,8 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemError } from "../../runtime/node/system-error.js";
 import { threadProgram } from "../../runtime/node/threads.js";
-import { withConnection } from "../../sqlite/file/connection.js";
-import { dropInternalTables } from "../../sqlite/file/metadata.js";
+import { connect } from "../../sqlite/file/connection.js";
+import { dropInternalTables, readMetadata } from "../../sqlite/file/metadata.js";
 import { SqliteMachine } from "../../sqlite/replica/machine.js";
 import { replaySqlite, type SqliteContent } from "./replay-sqlite.js";
 
@@ -20,34 +20,67 @@ const OBSTACLES = {
   digest: { code: "BACKUP_CORRUPT", hint: "accept this state with --ignore-digests" },
 } as const;
 
+interface PlainTargets {
+  /** For the database. */
+  readonly file?: string | undefined;
+  /** For the application's files. */
+  readonly directory?: string | undefined;
+}
+
 /**
- * Replays a snapshot and a log of `openSqlite` without the application, into a plain SQLite file that appears
- * only when it is complete.
+ * Replays a snapshot and a log of `openSqlite` without the application. Each target appears only when
+ * it is complete.
+ * @returns the number of the application's files in that state
  * @throws BackupError
  */
-export async function restoreSqliteFile(content: SqliteContent, target: string): Promise<void> {
-  const bytes = content.sizeBytes ?? 0;
-  requireSpace(nodeFileSystem(), { task: "the restore", directory: dirname(target), bytes });
-  const directory = mkdtempSync(`${target}.restoring-`);
-  const file = join(directory, "main.db");
+export async function restorePlainFiles(
+  content: SqliteContent,
+  { file, directory }: PlainTargets,
+  onProgress?: (text: string) => void,
+): Promise<number> {
+  const first = file ?? directory ?? "";
+  const bytes = (content.sizeBytes ?? 0) * (directory === undefined ? 1 : 2);
+  requireSpace(nodeFileSystem(), { task: "the restore", directory: dirname(first), bytes });
+  const stages: string[] = [];
+  const stageFor = (target: string): string => {
+    stages.push(mkdtempSync(`${target}.restoring-`));
+    return join(stages.at(-1) as string, "content");
+  };
   try {
-    const obstacle = await replaySqlite((onCall) => openInThread(file, onCall), content);
+    const replica = stageFor(first);
+    const obstacle = await replaySqlite((onCall) => openInThread(replica, onCall), content);
     if (obstacle !== undefined) {
       const { code, hint } = OBSTACLES[obstacle.kind];
       throw new BackupError(code, `no file was written: ${obstacle.text}`, hint);
     }
-    withConnection(file, (connection) => {
+    const connection = connect(replica, "write");
+    const count = readMetadata(connection).files?.count ?? 0;
+    try {
+      if (directory !== undefined) {
+        const stage = stageFor(directory);
+        const { extractFiles } = await import("../../files/extract.js");
+        await extractFiles(connection, stage, onProgress);
+        moveIntoPlace(stage, directory);
+      }
+      if (file === undefined) return count;
       connection.pragma("journal_mode = DELETE");
       dropInternalTables(connection);
-    });
-    syncFileNow(file);
-    if (existsSync(target))
-      throw systemError("EEXIST", `${target} has appeared, and was not overwritten`);
-    renameSync(file, target);
-    syncDirectoryNow(dirname(target));
+    } finally {
+      connection.close();
+    }
+    syncFileNow(replica);
+    moveIntoPlace(replica, file);
+    return count;
   } finally {
-    rmSync(directory, { recursive: true, force: true });
+    for (const stage of stages) rmSync(stage, { recursive: true, force: true });
   }
+}
+
+function moveIntoPlace(stage: string, target: string): void {
+  if (existsSync(target))
+    throw systemError("EEXIST", `${target} has appeared, and was not overwritten`);
+  renameSync(stage, target);
+  syncDirectoryNow(dirname(target));
 }
 
 /** A running node also makes plain files, and must not block its thread for a replay. */

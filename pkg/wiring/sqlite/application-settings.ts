@@ -1,4 +1,5 @@
 import type { Config, Environment, LoadedConfig } from "../../config/index.js";
+import type { FileSettings } from "../../files/listed-paths.js";
 import type { Logger } from "../../runtime/index.js";
 import { pinoLogger } from "../../runtime/node/logger.js";
 import { type CheckedDefinition, checkDefinition } from "../../sqlite/api/definition.js";
@@ -7,12 +8,14 @@ import { SQLITE_KIND } from "../kinds/sqlite.js";
 import { loadApplicationSettings } from "../settings/application-settings.js";
 import { toConfig } from "../settings/config-sources.js";
 import { clientVariables } from "./client-variables.js";
+import { fileSettings } from "./file-settings.js";
 import { standardErrorLogger } from "./standard-error-logger.js";
 import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
 
 export interface ApplicationSettings {
   readonly config: Config;
   readonly definition: CheckedDefinition;
+  readonly files: FileSettings;
   readonly logger: Logger;
   /** No read level is set, so the reads of one synchronous run may share a barrier. */
   readonly sharesBarriers: boolean;
@@ -38,8 +41,10 @@ export function applicationSettings(
   const { NORNICDB_LOG_LEVEL: _level, ...others } = env;
   const sources = { env: others, settings: { data_dir: dataDir }, logger: collector };
   const from = fromStartDirectory(sqliteFile);
+  const config = forNode(toConfig(sources, SQLITE_KIND));
   return {
-    config: forNode(toConfig(sources, SQLITE_KIND)),
+    config,
+    files: fileSettings(loaded, config, from),
     definition: {
       ...checkDefinition({ from }),
       isApplicationFile: true,
@@ -60,8 +65,8 @@ export function clientEnvironment({
   return clientVariables({ dataDir: config.dataDir, file: definition.from ?? "" });
 }
 
-/** Makes the directories absolute. A node warns of `sqliteFile`, which only this module uses. */
-function forNode({ sqliteFile: _used, ...config }: Config): Config {
+/** Makes the directories absolute. A node warns of `sqliteFile` and `files`, which only this module uses. */
+function forNode({ sqliteFile: _used, files: _listed, ...config }: Config): Config {
   const cluster = { ...config.cluster, dataDir: fromStartDirectory(config.cluster.dataDir) };
   return { ...config, cluster, dataDir: fromStartDirectory(config.dataDir) };
 }

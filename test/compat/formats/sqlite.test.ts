@@ -347,3 +347,37 @@ it("keeps a command of the largest size within an entry", () => {
   expect(encoded.length).toBeLessThanOrEqual(2 ** 24);
   expect(decodeCommand(EXECUTED_COMMAND, encoded)?.data.equals(data)).toBe(true);
 });
+
+it("pins the entries, results, tables and checksums of an application's files", async () => {
+  const replica = new Replica();
+  onTestFinished(() => replica.destroy());
+  const log = new Entries();
+  replica.apply([log.level(13)]);
+  const hash = "LPJNul-wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ";
+  const file = { kind: "file", mode: 0o600, mtimeMs: 1_000, size: 5, data: hash } as const;
+  const link = { kind: "link", mode: 0, mtimeMs: 0, size: 0, data: "a" } as const;
+  const entry = (...changes) => ({
+    source: "s",
+    chunks: [],
+    changes: changes.map(([path, base, content]) => ({ root: "data", path, base, content })),
+  });
+  const put = { ...entry(["a", 0, file], ["b", 0, link]), chunks: [[hash, 5]], seeded: ["data"] };
+  const commands = {
+    put: command(["files", put], Buffer.from("hello")),
+    delete: command(["files", entry(["b", 2, null], ["a", 1, null])]),
+    sweep: command(["files", { ...entry(), sweeps: true }]),
+  };
+  const cases: Cases = {};
+  for (const [name, one] of Object.entries(commands)) {
+    const [result] = replica.apply([log.plain(one)]);
+    cases[name] = one.data;
+    cases[`${name} result`] = `${result?.ok && result.value}`;
+  }
+  const tables = ["state", "files", "file_chunks", "file_data", "file_sources"];
+  for (const source of ["sql FROM sqlite_schema", ...tables.map((one) => `* FROM _nornic_${one}`)])
+    cases[source] = JSON.stringify(
+      withConnection(replica.file, (one) => selectAll(one, `SELECT ${source}`)),
+    );
+  cases.checksums = await replica.checksums();
+  expectFixture("application-files", cases);
+});

@@ -90,6 +90,12 @@ function defineRestore(command: Command, { io, print, count }: CommandHelpers): 
         "dataDir",
       ]),
     )
+    .addOption(
+      new Option(
+        "--files <directory>",
+        "write the application's files to a new directory instead of a node",
+      ).conflicts(["force", "newCluster", "dataDir"]),
+    )
     .option("--force", "replace existing data, which is set aside")
     .option(
       "--new-cluster <name>",

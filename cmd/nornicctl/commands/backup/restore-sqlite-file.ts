@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { STORED_SQLITE, storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
-import { restoreSqliteFile } from "../../../../pkg/wiring/restore/sqlite-file.js";
+import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.js";
 import type { ApplicationContent } from "../../../../pkg/wiring/restore/stage-application.js";
 import { EXIT } from "../../../exit-codes.js";
 import { usageError } from "../../failure.js";
+import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 
 interface Source extends ApplicationContent {
@@ -12,16 +13,27 @@ interface Source extends ApplicationContent {
   readonly details: Readonly<Record<string, string>>;
 }
 
-/** Implements `restore --sqlite-file`. */
-export async function restoreToFile(source: Source, path: string): Promise<CommandResult> {
+/** Implements `restore --sqlite-file` and `restore --files`. */
+export async function restoreToFile(
+  source: Source,
+  given: Readonly<Record<"sqliteFile" | "files", string | undefined>>,
+  io: Io,
+): Promise<CommandResult> {
   if (source.model !== STORED_SQLITE.name)
     throw usageError(
       `the backup holds ${storedKind(source.model).description}`,
-      "omit --sqlite-file",
+      given.files === undefined ? "omit --sqlite-file" : "omit --files",
     );
-  const file = newSqliteFile(path);
-  await restoreSqliteFile(source, file);
-  const json = { file, position: source.position.index, ...source.details };
+  const file = given.sqliteFile === undefined ? undefined : newSqliteFile(given.sqliteFile);
+  const directory = given.files === undefined ? undefined : newSqliteFile(given.files);
+  const files = await restorePlainFiles(source, { file, directory }, io.progress);
+  const json = {
+    ...(file && { file }),
+    ...(directory && { directory, files }),
+    position: source.position.index,
+    ...source.details,
+    ...(!directory && files > 0 && { omitted: `${files} files; --files DIRECTORY writes them` }),
+  };
   return { exit: EXIT.ok, json, text: table(Object.entries(json).map((row) => row.map(String))) };
 }
 

@@ -17,6 +17,7 @@ export interface RestoreOptions extends BackupOptions {
   readonly before?: number | undefined;
   readonly ignoreDigests?: boolean | undefined;
   readonly sqliteFile?: string | undefined;
+  readonly files?: string | undefined;
   readonly force?: boolean | undefined;
   readonly newCluster?: string | undefined;
 }
@@ -45,16 +46,17 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
       const restored = { history, plan, repository, atMs, lastIndex, lastApplied };
       Object.assign(source.details, await describeExtent(restored));
     };
-    const { ignoreDigests, sqliteFile } = options;
-    if (sqliteFile !== undefined || !isGraphModel(model)) {
+    const { ignoreDigests, sqliteFile, files } = options;
+    const isPlain = (sqliteFile ?? files) !== undefined;
+    if (isPlain || !isGraphModel(model)) {
       await addExtent(plan.position);
       const content = await backupContent(plan, repository, {
         ignoreDigests,
         onProgress: io.progress,
       });
-      if (sqliteFile !== undefined) {
+      if (isPlain) {
         const { restoreToFile } = await import("./restore-sqlite-file.js");
-        return restoreToFile({ ...source, ...content, model }, sqliteFile);
+        return restoreToFile({ ...source, ...content, model }, { sqliteFile, files }, io);
       }
       return restoreNode({
         source: { ...source, ...content, application: storedKind(model) },

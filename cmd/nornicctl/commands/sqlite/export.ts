@@ -5,7 +5,7 @@ import { directoriesIn, sqliteFile } from "../../../../pkg/data-dir/layout.js";
 import { ownPaths } from "../../../../pkg/data-dir/own-paths.js";
 import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
 import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
-import { restoreSqliteFile } from "../../../../pkg/wiring/restore/sqlite-file.js";
+import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.js";
 import { applicationFileOf } from "../../../../pkg/wiring/sqlite/node/application-path.js";
 import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/node/plain-files.js";
 import { EXIT } from "../../../exit-codes.js";
@@ -108,6 +108,6 @@ async function download(client: Client, file: string, io: Io): Promise<Exported>
     }
   }
   const { position } = manifest;
-  await restoreSqliteFile({ snapshot: { position, chunks: withProgress }, sizeBytes }, file);
+  await restorePlainFiles({ snapshot: { position, chunks: withProgress }, sizeBytes }, { file });
   return { position: position.index, warning };
 }

@@ -24,6 +24,7 @@ export function toQueued(
   const claim = write.claim as WriteClaim | undefined;
   const waitMs = claim?.waitMs ?? lockWaitMs(claim?.timeoutMs ?? options.commitTimeoutMs);
   state.arrivals += 1;
+  if (claim?.files === "awaited") state.awaitedFilesMs = nowMs;
   return {
     ...STABLE_SHAPE,
     ...claim,
@@ -37,8 +38,9 @@ export function toQueued(
   };
 }
 
-export function isCommand({ write }: Queued): boolean {
-  return write.kind === undefined;
+/** Whether it writes the database, and so is executed before it is logged. */
+export function isCommand({ write, files }: Queued): boolean {
+  return write.kind === undefined && files === undefined;
 }
 
 export function refuse(
@@ -63,9 +65,9 @@ export function isLogApplied({ state, appliedIndex, lastIndex }: GateStep): bool
 export function takeGroup({ state, nowMs }: GateStep): Queued[] {
   const countMax = nowMs >= state.ungroupedUntilMs ? SQLITE_LIMITS.groupWritesMax : 1;
   let bytes = 0;
-  const end = state.queue.findIndex(({ write }, at) => {
-    bytes += write.payload.length;
-    return at === countMax || bytes > SQLITE_LIMITS.groupBytesMax || write.kind !== undefined;
+  const end = state.queue.findIndex((one, at) => {
+    bytes += one.write.payload.length;
+    return at === countMax || bytes > SQLITE_LIMITS.groupBytesMax || !isCommand(one);
   });
   state.pace = end < 0 ? "normal" : "backlogged";
   return state.queue.splice(0, end < 0 ? countMax : Math.max(1, end));
@@ -78,7 +80,8 @@ export function execute(step: GateStep, group: readonly Queued[]): void {
   invariant(first !== undefined, "a group has a write");
   invariant(state.writer.name === "idle" && isLogApplied(step), "a group runs on the applied log");
   if (!isCommand(first)) {
-    append(step, group, [first.write.payload], { mayBeStale: false, needsTimestamps: false });
+    const needsTimestamps = first.files !== undefined;
+    append(step, group, [first.write.payload], { mayBeStale: false, needsTimestamps });
     return;
   }
   invariant(
@@ -150,6 +153,7 @@ export function onResult(step: GateStep, flight: Flight, at: number, result: Wri
   flight.unanswered -= 1;
   flight.mayBeStale ||= isRefused || isStale;
   if (member === undefined) return;
+  if (member.files === "awaited") step.state.awaitedFilesMs = step.nowMs;
   if (isStale) requeue(step, flight, member);
   else
     step.effects.push({

@@ -45,6 +45,36 @@ describe("the write lock", () => {
     expect(gate.statement("tx")).toEqual(["tx: CONFLICT"]);
   });
 
+  it("FS-7 lets files pass the lock without making its holder contended", () => {
+    const gate = locked();
+    expect(gate.admit(command("file", { files: "background" }))).toEqual([
+      "append unexecuted file",
+    ]);
+    gate.admit(command("next", { files: "background" }));
+    expect(gate.after(COMMIT_TIMEOUT_MS * 2, "lock")).toEqual([]);
+    expect(gate.apply(APPLIED)).toEqual(["file: applied", "append unexecuted next"]);
+    gate.apply(APPLIED);
+    expect(gate.admit(COMMIT)).toEqual(["execute commit"]);
+  });
+
+  it("FS-7 counts the files that a commit awaits neither as idle time nor as busy time", () => {
+    const gate = locked();
+    gate.begin("waiter", { waitMs: 1_000 });
+    for (let elapsedMs = 0; elapsedMs < 2 * COMMIT_TIMEOUT_MS; elapsedMs += 100) {
+      gate.admit(command("file", { files: "awaited" }));
+      gate.request("keepalive", "tx");
+      expect(gate.after(100, "lock")).toEqual([]);
+      gate.apply(APPLIED);
+    }
+    expect(gate.after(1_000, "lock")).toContain("waiter: OVERLOADED");
+  });
+
+  it("FS-7 puts no files into a group of writes", () => {
+    const gate = inFlight("first");
+    gate.admit("a", command("file", { files: "background" }), "b");
+    expect(gate.apply(APPLIED)).toEqual(["first: applied", "execute a"]);
+  });
+
   it("WG-4 delays a periodic comparison, but not a full one or a sync", () => {
     const full = marker({ id: `1${FULL_SUFFIX}`, action: "compare" });
     const sync = marker({

@@ -99,9 +99,11 @@ function hasQueuedCommit({ state }: GateStep, { request }: Holder): boolean {
 
 /**
  * WG-4: to apply a marker, the writer must roll the transaction back and repeat it. Only a repair or
- * a full comparison justifies that; a periodic sample waits like a write.
+ * a full comparison justifies that; a periodic sample waits like a write. FS-7: the holder's commit
+ * may be waiting for its files.
  */
-export function passesLock({ write, transaction }: Queued, holder: Holder): boolean {
+export function passesLock({ write, transaction, files }: Queued, holder: Holder): boolean {
+  if (files !== undefined) return true;
   if (write.kind !== "marker") return transaction === holder.request.id;
   const marker = decodeMarker(write.payload);
   return marker?.action !== "compare" || marker.id.endsWith(FULL_SUFFIX);
@@ -133,6 +135,8 @@ export function expire(step: GateStep): void {
     const isClosed = one.connectedNode !== undefined && !step.isConnected(one.connectedNode);
     one.closedMs = isClosed ? (one.closedMs ?? nowMs) : undefined;
   }
+  const logsFiles = logsAwaitedFiles(step);
+  if (logsFiles && holder !== undefined) holder.activeMs = nowMs;
   if (holder !== undefined && state.writer.name === "idle" && !hasQueuedCommit(step, holder)) {
     holder.isContended ||= state.waiters.size > 0 || state.queue.some(isCommand);
     const cause = expiryOf(step, holder);
@@ -142,7 +146,7 @@ export function expire(step: GateStep): void {
       return;
     }
   }
-  const isTaken = isWriting(step);
+  const isTaken = !logsFiles && isWriting(step);
   for (const waiter of state.waiters.values()) {
     // WG-12: a plain BEGIN gives up without an error, but a write must outlast a reader.
     const isBlocked = holder?.isYieldable ? waiter.request.isYieldable === true : isTaken;
@@ -154,12 +158,21 @@ export function expire(step: GateStep): void {
     refuseWaiter(step, waiter, refusal);
   }
   const isLate = (one: Queued): boolean =>
-    holder !== undefined && !one.transaction && deadlineOf(step, one, holder) <= nowMs;
+    holder !== undefined &&
+    !logsFiles &&
+    !one.transaction &&
+    !one.files &&
+    deadlineOf(step, one, holder) <= nowMs;
   const writes = state.queue.filter(isLate);
   totals.timeouts += writes.filter(isCommand).length;
   if (writes.length === 0) return;
   state.queue = state.queue.filter((one) => !isLate(one));
   refuse(step, writes, lockedError());
+}
+
+/** FS-7: that time is neither idle time of the holder, nor busy time of a waiter. */
+function logsAwaitedFiles({ state, nowMs }: GateStep): boolean {
+  return nowMs - state.awaitedFilesMs < SQLITE_LIMITS.keepaliveMs;
 }
 
 /** Whether a connection would hold the lock of a plain file now. The apply of a marker does not count. */

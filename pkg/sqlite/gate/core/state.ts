@@ -116,6 +116,8 @@ export interface GateState {
   /** The groups for which the next group, or the next grant, waits. */
   flights: Flight[];
   appendedMs: number;
+  /** When files that a commit awaits last arrived, or were applied. */
+  awaitedFilesMs: number;
   holder: Holder | undefined;
   readonly waiters: Map<string, Waiter>;
   /** Why the gate took the lock from its latest former holders, by their ids. */
@@ -237,6 +239,7 @@ export function initialState(): GateState {
     abandoned: undefined,
     flights: [],
     appendedMs: 0,
+    awaitedFilesMs: Number.NEGATIVE_INFINITY,
     holder: undefined,
     waiters: new Map(),
     losses: new Map(),

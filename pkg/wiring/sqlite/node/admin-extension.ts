@@ -11,6 +11,7 @@ import { SERVICE_LIMITS } from "../../../admin/limits.js";
 import { once } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Metrics } from "../../../runtime/index.js";
+import { addFileRoutes } from "./file-routes.js";
 import { addImportRoutes } from "./import-routes.js";
 import type { Transactions } from "./transactions.js";
 
@@ -32,6 +33,7 @@ export function sqliteAdmin(
   return {
     addRoutes(app, context) {
       addTransactionRoutes(app, context, transactions);
+      addFileRoutes(app, context, transactions.node.replicator);
       addImportRoutes(app, context, transactions.node);
     },
     discovery: () => ({ hrana: hranaUrl }),

@@ -26,6 +26,8 @@ import { openInThisThread } from "./open-in-this-thread.js";
 import { preloadedApplication } from "./preloaded-application.js";
 import { standbyBarrier } from "./standby-reads.js";
 
+type NodeSettings = Omit<ApplicationSettings, "files">;
+
 export interface HostOptions {
   /** The node belongs to `run`: it needs its socket, and no client replaces it. */
   readonly isSupervised: boolean;
@@ -33,6 +35,7 @@ export interface HostOptions {
 
 export interface HostedNode {
   readonly node: SqliteNode;
+  readonly machine: SqliteMachine;
   readonly clients: LocalClients;
   /** Settles when the node has started, which may be before the database is set up. */
   readonly started: Promise<unknown>;
@@ -49,7 +52,7 @@ export interface HostedNode {
  * @throws Error with code `ELOCKED` if another process has the data directory
  */
 export function hostApplicationNode(
-  settings: ApplicationSettings,
+  settings: NodeSettings,
   options: HostOptions,
 ): Promise<HostedNode> {
   const { config, logger, warnings } = settings;
@@ -73,7 +76,7 @@ export function hostApplicationNode(
   return hosted.promise;
 }
 
-interface ServeDeps extends ApplicationSettings, HostOptions {
+interface ServeDeps extends NodeSettings, HostOptions {
   readonly node: SqliteNode;
   readonly machine: SqliteMachine;
   readonly started: Promise<unknown>;
@@ -125,7 +128,15 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   const ready = service.ready();
   ready.catch(() => {});
   const close = once(async () => void (await Promise.all([disconnect(), node.close()])));
-  return { node, clients, started, ready, close, importListeners: machine.importListeners };
+  return {
+    node,
+    machine,
+    clients,
+    started,
+    ready,
+    close,
+    importListeners: machine.importListeners,
+  };
 }
 
 function readsOf({ config, node, sharesBarriers }: ServeDeps): {

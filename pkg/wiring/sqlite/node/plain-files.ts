@@ -22,7 +22,7 @@ import { withConnection } from "../../../sqlite/file/connection.js";
 import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.js";
 import { readLog } from "../../../wal/index.js";
 import { hasMembership } from "../../modes/mode-change.js";
-import { restoreSqliteFile } from "../../restore/sqlite-file.js";
+import { restorePlainFiles } from "../../restore/sqlite-file.js";
 
 export interface StoppedExport {
   readonly position: number;
@@ -63,7 +63,10 @@ export async function exportStopped(
         yield { entries: skips.filter(entries), digest: undefined };
       }
     }
-    await restoreSqliteFile({ snapshot, segments, sizeBytes: snapshot.sizeBytes }, target);
+    await restorePlainFiles(
+      { snapshot, segments, sizeBytes: snapshot.sizeBytes },
+      { file: target },
+    );
     return {
       position: committed,
       undecided: Math.max(0, log.last.index - committed),

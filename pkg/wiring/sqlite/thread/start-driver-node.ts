@@ -9,6 +9,7 @@ import { DriverNode } from "../../../sqlite/drivers/node.js";
 import { StatusView } from "../../../sqlite/remote/read-status.js";
 import type { ApplicationSettings } from "../application-settings.js";
 import type { NodeLocation } from "../client-variables.js";
+import { severalWriters } from "../file-settings.js";
 import { startNodeThread } from "./start-node-thread.js";
 import { type DriversRole, packConfig } from "./thread-messages.js";
 
@@ -66,6 +67,7 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
 }
 
 function packSettings(settings: ApplicationSettings): DriversRole["host"] {
+  if (settings.files.listed.length > 0) throw severalWriters("the preload alone");
   const { transactions: _transactions, ...definition } = settings.definition;
   const { sharesBarriers, warnings } = settings;
   return { config: packConfig(settings.config), definition, sharesBarriers, warnings };

@@ -1,0 +1,22 @@
+import type { Client, Json } from "../../client.js";
+import { bytesText } from "../../output.js";
+import { object, show } from "../../response-fields.js";
+
+/** @returns undefined if the node replicates no files */
+export async function filesStatus(client: Client): Promise<Json | undefined> {
+  const status = await client.json("/admin/files", { alsoOk: [404] }).catch(() => undefined);
+  return typeof status?.count === "number" ? status : undefined;
+}
+
+export function filesText({ state, count, bytes, pending, lagMs, transfer }: Json): string {
+  if (state === "unreplicated") return "not replicated yet";
+  const { path, doneBytes, totalBytes } = object(transfer);
+  return [
+    `${show(count)}, ${bytesText(Number(bytes))}`,
+    state === "waiting" && "not compared with the log yet",
+    state !== "waiting" && `lag ${show(pending)} files, ${show(lagMs)} ms`,
+    path && `${show(path)}: ${bytesText(Number(doneBytes))} of ${bytesText(Number(totalBytes))}`,
+  ]
+    .filter(Boolean)
+    .join("; ");
+}

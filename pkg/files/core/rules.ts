@@ -1,0 +1,28 @@
+/** The decisions on which a file's survival depends. Simulations replace each with a bug. */
+
+import type { PathView } from "./view.js";
+
+export const FILE_RULES = {
+  /** FS-1: only the application's own change of a logged file makes that content obsolete. */
+  isObsolete({ disk, recorded }: PathView): boolean {
+    return recorded?.isInHistory === true && disk?.data === recorded.content?.data;
+  },
+
+  /** FS-2: whether the log still has the version that this member last wrote or published. */
+  isLogUnchanged({ logged, recorded }: PathView): boolean {
+    if (logged === undefined) return recorded?.content === undefined;
+    return logged.version === recorded?.version;
+  },
+
+  /** FS-3: a file that is missing at a start is restored. */
+  mayPublishAtStart({ phase, disk, isTrusted }: PathView): boolean {
+    return phase === "starting" && disk !== undefined && isTrusted;
+  },
+
+  /** FS-1: no application has replaced the logged version. */
+  keepsReplaced({ phase }: PathView): boolean {
+    return phase !== "running";
+  },
+};
+
+export type FileRules = typeof FILE_RULES;

@@ -1,0 +1,18 @@
+import { type MessagePort, workerData } from "node:worker_threads";
+import { connectCalls, serveCalls } from "../threads/thread-calls.js";
+import { fileHandlers } from "./handlers.js";
+import type { FilesHost } from "./protocol.js";
+
+const { port, hostPort } = workerData as Record<"port" | "hostPort", MessagePort>;
+const host = connectCalls<FilesHost>(hostPort);
+serveCalls(
+  port,
+  fileHandlers({
+    send: (...args) => host.call("send", args),
+    whenReadable: () => host.call("whenReadable", []),
+    report: (...args) => host.tell("report", args),
+    log: (...args) => host.tell("log", args),
+  }),
+);
+// Ends this thread only.
+port.on("close", () => process.exit());

@@ -1,0 +1,37 @@
+import path from "node:path";
+import type { LoggedFiles } from "../sqlite/file/file-tables.js";
+import type { FileContent } from "../sqlite/format/files.js";
+import { statOf } from "./read-disk.js";
+import { nameOf, visibleFile } from "./reconciler.js";
+import { filesIn, type SetAside } from "./set-aside.js";
+
+export interface ListedFile extends Pick<FileContent, "kind" | "size" | "mode" | "mtimeMs"> {
+  readonly path: string;
+}
+
+export interface SetAsideEntry {
+  readonly set: string;
+  /** Where it was. */
+  readonly path: string;
+  /** Where it is. */
+  readonly file: string;
+  readonly size: number;
+}
+
+export function listLogged(files: LoggedFiles): ListedFile[] {
+  const listed = files.changedSince(0).flatMap((at) => {
+    const content = visibleFile(files, at)?.content;
+    if (content === undefined || content.kind === "directory") return [];
+    const { kind, size, mode, mtimeMs } = content;
+    return { path: nameOf(at), kind, size, mode, mtimeMs };
+  });
+  return listed.sort((a, b) => (a.path < b.path ? -1 : 1));
+}
+
+export function listSetAside(setAside: SetAside): SetAsideEntry[] {
+  return setAside.sets().flatMap((set) =>
+    filesIn(path.join(setAside.directory, set)).map((at) => {
+      return { set, path: nameOf(at), file: at.file, size: statOf(at.file)?.size ?? 0 };
+    }),
+  );
+}

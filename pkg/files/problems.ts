@@ -1,0 +1,61 @@
+import { problemIf } from "../replication/health/catalogue.js";
+import { byCommand, type HealthProblem } from "../replication/health/problem.js";
+import { FILES_LEVEL } from "../sqlite/format/files.js";
+import { FILE_LIMITS } from "./limits.js";
+import type { FileSettings } from "./listed-paths.js";
+import type { Fault, MemberStatus } from "./protocol.js";
+
+/** The response of `GET /admin/files`. */
+export interface FilesStatus extends MemberStatus {
+  readonly state: "waiting" | "comparing" | "idle" | "publishing" | "unreplicated";
+  readonly paths: readonly string[];
+  readonly failure?: string;
+}
+
+export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings): HealthProblem[] {
+  const { state, failure, lagMs, pending, oldest, setAside } = status;
+  const [firstSet] = setAside;
+  const upgrade = byCommand(
+    { name: "upgrade finish", args: [] },
+    (line) => `upgrade every node, and run ${line}`,
+  );
+  const publish = {
+    text: `compare them (nornicctl files list --set-aside), and then run nornicctl files publish ${firstSet}, or delete that set`,
+  };
+  return [
+    ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),
+    ...problemIf(
+      "files_not_replicated",
+      state === "unreplicated" && `the listed files need format level ${FILES_LEVEL}`,
+      { remedy: upgrade },
+    ),
+    ...problemIf("files_not_replicated", describe(status, "skipped", "is not replicated")),
+    ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written")),
+    ...problemIf("files_behind", describe(status, "unwatched", "is scanned before each commit"), {
+      remedy: { text: "raise the limit, or list fewer directories" },
+    }),
+    ...problemIf(
+      "files_behind",
+      lagMs >= FILE_LIMITS.behindMs &&
+        `${oldest} has waited for ${Math.floor(lagMs / 1_000)} s, as one of ${pending} changes`,
+    ),
+    ...problemIf(
+      "files_set_aside",
+      firstSet !== undefined &&
+        `files that the log lacks were set aside, in ${setAside.length} set${setAside.length > 1 ? "s" : ""}`,
+      { remedy: publish },
+    ),
+    ...problemIf(
+      "files_unencrypted",
+      hasPlainBackup && "the listed files enter an unencrypted backup, with any keys among them",
+    ),
+  ];
+}
+
+function describe(status: FilesStatus, kind: Fault["kind"], effect: string): string | undefined {
+  const named = status.faults.filter((one) => one.kind === kind);
+  const others = (status.faultCounts[kind] ?? 0) - named.length;
+  if (named.length === 0) return undefined;
+  const texts = named.map(({ path, cause }) => `${path} ${effect} (${cause})`);
+  return texts.join(", ") + (others > 0 ? `, and ${others} more` : "");
+}

@@ -1,0 +1,60 @@
+/** What the node's thread and the thread of the files say to each other. */
+
+import type { LogLevel } from "../runtime/index.js";
+import type { FilesEntry } from "../sqlite/format/files.js";
+import type { FileSettings } from "./listed-paths.js";
+
+export interface FilesSetup extends FileSettings {
+  readonly replica: string;
+  /** The free disk space below which the node refuses writes. */
+  readonly reserveBytes: number;
+}
+
+export interface SendOptions {
+  /** Only this node, as the leader of that term, may append the entry. */
+  readonly term: number | undefined;
+  /** A commit waits for it. */
+  readonly isAwaited: boolean;
+}
+
+export interface FilesHost {
+  /** Resolves when this node has applied the entry. @returns see `FileWriter.apply` */
+  send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<number[]>;
+  /** Resolves when the replica is not being replaced. */
+  whenReadable(): Promise<void>;
+  report(status: MemberStatus): void;
+  log(level: LogLevel, event: string, message: string): void;
+}
+
+/**
+ * - `unwritable`: the disk lacks the log's version.
+ * - `skipped`: the log lacks the disk's version.
+ * - `unwatched`: only scans find the changes in this directory.
+ */
+export interface Fault {
+  readonly kind: "unwritable" | "skipped" | "unwatched";
+  readonly path: string;
+  readonly cause: string;
+}
+
+export interface Transfer {
+  readonly path: string;
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+}
+
+export interface MemberStatus {
+  /** Of the log. */
+  readonly count: number;
+  readonly bytes: number;
+  /** The paths that wait to be published or written, and the wait of the oldest. */
+  readonly pending: number;
+  readonly lagMs: number;
+  readonly oldest: string | null;
+  readonly transfer: Transfer | null;
+  /** The first few of each kind. */
+  readonly faults: readonly Fault[];
+  readonly faultCounts: Readonly<Partial<Record<Fault["kind"], number>>>;
+  /** The sets that hold content which the log has never had. */
+  readonly setAside: readonly string[];
+}

@@ -1,0 +1,339 @@
+/** In the node's thread: decides the phase of the files from the leadership, and sends their entries. */
+
+import { existsSync } from "node:fs";
+import { type Deferred, deferred } from "../base/index.js";
+import { messageOf } from "../base/message-of.js";
+import type { AnyReplicator } from "../replication/client/index.js";
+import { reportStateProblems } from "../replication/client/state-problems.js";
+import { ReplicationError } from "../replication/errors.js";
+import { type Cancel, delay, type Logger } from "../runtime/index.js";
+import { repeatInBackground, systemTimers } from "../runtime/node/time.js";
+import { FILES_LEVEL, type FilesEntry } from "../sqlite/format/files.js";
+import type { SqliteMachine } from "../sqlite/replica/machine.js";
+import type { Sender } from "../sqlite/session/sender.js";
+import { FILE_LIMITS } from "./limits.js";
+import type { FileSettings } from "./listed-paths.js";
+import type { ListedFile, SetAsideEntry } from "./listing.js";
+import { type FilesStatus, problemsOf } from "./problems.js";
+import type { MemberStatus, SendOptions } from "./protocol.js";
+import { isDatabase, statOf } from "./read-disk.js";
+import { Seeding } from "./seeding.js";
+import { type FilesThread, startFilesThread } from "./thread.js";
+
+/** How long `synchronize` waits for a leader. */
+const LEADER_WAIT_MS = 15_000;
+const POLL_MS = 50;
+
+export interface FileServiceDeps {
+  readonly settings: FileSettings;
+  readonly replicator: AnyReplicator;
+  readonly machine: SqliteMachine;
+  readonly sender: Sender;
+  readonly logger: Logger;
+  /** The application's processes. */
+  pids(): readonly number[];
+}
+
+/**
+ * - `waiting`: it is unknown which member runs the next instance, so the disk is left alone.
+ * - `comparing`: the disk is being compared with the log, or supplies its first files.
+ * - `idle`: another member leads.
+ * - `publishing`: the application runs here, or did last.
+ * - `unreplicated`: the same, but the cluster's format level has no files.
+ */
+type State =
+  | { readonly name: "waiting" | "comparing" | "idle" }
+  | { readonly name: "publishing" | "unreplicated"; readonly term: number };
+
+export class FileService {
+  readonly #deps: FileServiceDeps;
+  readonly #thread: FilesThread;
+  readonly #seeding: Seeding;
+  #state: State = { name: "waiting" };
+  #hasInstance = false;
+  #status: MemberStatus | undefined;
+  #cancelTicks: Cancel | undefined;
+  #pids = "";
+  /** Rejects at the next entry that fails. */
+  #failure: Deferred<never> | undefined;
+  #closing: Promise<void> | undefined;
+  #abortComparison = (): void => {};
+  /** The lag at the last line about a long transfer. */
+  #reportedLagMs = 0;
+
+  private constructor(deps: FileServiceDeps) {
+    const { settings, replicator, machine, logger } = deps;
+    const { database } = settings;
+    this.#deps = deps;
+    this.#thread = startFilesThread({
+      send: (...args) => this.#send(...args),
+      async whenReadable() {
+        while (machine.replacing !== undefined) await machine.replacing;
+      },
+      report: (status) => this.#onStatus(status),
+      log: (...line) => logger.log(...line),
+    });
+    this.#seeding = new Seeding({
+      logger,
+      memberCalls: replicator.memberCalls,
+      wasAdopted: isDatabase(database, statOf(database)) || existsSync(`${database}.original`),
+      supply: (roots) => this.#supply(roots),
+    });
+  }
+
+  /** @throws ReplicationError `INVALID` if the settings are, or another member has a listed path */
+  static async open(deps: FileServiceDeps): Promise<FileService> {
+    const { settings, replicator, machine, sender } = deps;
+    const service = new FileService(deps);
+    const { calls, stop } = service.#thread;
+    machine.recallReaders.add(() =>
+      machine.feed.isClosed ? service.close() : calls.call("closeReplica", []).catch(() => {}),
+    );
+    const setup = { ...settings, replica: machine.file, reserveBytes: machine.reserveBytes };
+    await calls.call("open", [setup]).catch(async (error: unknown) => {
+      await stop();
+      throw error;
+    });
+    sender.beforeCommit = () =>
+      service.#state.name === "publishing" ? calls.call("barrier", [deps.pids()]) : undefined;
+    reportStateProblems(replicator, () => problemsOf(service.status, settings));
+    return service;
+  }
+
+  get status(): FilesStatus {
+    const { settings, machine } = this.#deps;
+    const { name } = this.#state;
+    const isBelowLevel = !this.#hasLevel && !machine.format().isEmpty;
+    return {
+      state: isBelowLevel ? "unreplicated" : name,
+      paths: settings.listed,
+      ...(this.#status ?? NO_STATUS),
+      ...(this.#thread.failure && { failure: this.#thread.failure }),
+    };
+  }
+
+  /** Call when the database is set up. */
+  start(): void {
+    if (this.#closing === undefined)
+      this.#cancelTicks ??= repeatInBackground(FILE_LIMITS.tickMs, () => this.#onTick());
+  }
+
+  /**
+   * Precedes an instance.
+   * @throws Error if the disk does not have the log's files
+   */
+  async prepare(term: number, signal: AbortSignal): Promise<void> {
+    await this.#activate(term, signal).catch((error: unknown) => {
+      throw new Error(`its files are not ready: ${messageOf(error)}`, { cause: error });
+    });
+  }
+
+  onInstanceStarted(): void {
+    this.#hasInstance = true;
+  }
+
+  /**
+   * Follows an instance, and publishes what it has left.
+   * @throws Error if that fails although this member still leads
+   */
+  async settle(): Promise<void> {
+    try {
+      if (this.#state.name !== "publishing" || this.#isDeposed) return;
+      this.#failure = deferred();
+      await Promise.race([this.#thread.calls.call("drain", []), this.#failure.promise]);
+    } catch (error) {
+      if (!this.#isDeposed) throw new Error(`its last files were not logged: ${messageOf(error)}`);
+    } finally {
+      this.#failure = undefined;
+      this.#hasInstance = false;
+    }
+  }
+
+  /**
+   * Brings this member's disk and the log into agreement now.
+   * @returns how many files it has set aside since it started
+   */
+  async synchronize(): Promise<number> {
+    for (let waitedMs = 0; ["waiting", "comparing"].includes(this.status.state); ) {
+      if (this.#state.name === "waiting") waitedMs += POLL_MS;
+      if (waitedMs > LEADER_WAIT_MS || this.#closing !== undefined)
+        throw new ReplicationError("NO_LEADER", "this member's files are not current", {
+          hint: "find the cause: nornicctl doctor",
+        });
+      await delay(systemTimers, POLL_MS);
+    }
+    if (this.#state.name === "idle") await this.#catchUp();
+    const setAsideCount = await this.#thread.calls.call("drain", []);
+    await this.refresh();
+    return setAsideCount;
+  }
+
+  async refresh(): Promise<FilesStatus> {
+    this.#onStatus(await this.#thread.calls.call("status", []));
+    return this.status;
+  }
+
+  async list(): Promise<ListedFile[]> {
+    await this.#catchUp();
+    return this.#thread.calls.call("list", []);
+  }
+
+  listSetAside(): Promise<SetAsideEntry[]> {
+    return this.#thread.calls.call("listSetAside", []);
+  }
+
+  /** See `publishSet`. */
+  async publish(set: string, paths: readonly string[]): Promise<string[]> {
+    await this.#catchUp();
+    if (this.#hasLevel) return this.#thread.calls.call("publish", [set, paths]);
+    throw new ReplicationError("CONFLICT", `nothing was published: that needs ${NEEDED_LEVEL}`, {
+      hint: "upgrade every node, and run nornicctl upgrade finish",
+    });
+  }
+
+  close(): Promise<void> {
+    this.#cancelTicks?.();
+    const { calls, stop } = this.#thread;
+    this.#closing ??= calls.call("close", []).then(stop, stop);
+    return this.#closing;
+  }
+
+  get #hasLevel(): boolean {
+    return this.#deps.machine.format().level >= FILES_LEVEL;
+  }
+
+  get #isDeposed(): boolean {
+    const { replicator } = this.#deps;
+    return replicator.leaderId() !== null && replicator.leaderId() !== replicator.nodeId();
+  }
+
+  async #catchUp(): Promise<void> {
+    await this.#deps.replicator.read("LEADER");
+  }
+
+  /** Runs a comparison. A later one ends it, and then decides the state. */
+  async #compare(
+    work: (signal: AbortSignal) => Promise<State>,
+    given?: AbortSignal,
+  ): Promise<void> {
+    const comparing: State = { name: "comparing" };
+    const controller = new AbortController();
+    const abort = (): void => {
+      controller.abort();
+      if (this.#state === comparing) this.#thread.calls.tell("suspend", []);
+    };
+    this.#abortComparison();
+    this.#abortComparison = abort;
+    this.#state = comparing;
+    given?.addEventListener("abort", abort);
+    let next: State = { name: "waiting" };
+    try {
+      await this.#catchUp();
+      controller.signal.throwIfAborted();
+      const reached = await work(controller.signal);
+      controller.signal.throwIfAborted();
+      next = reached;
+    } finally {
+      given?.removeEventListener("abort", abort);
+      if (this.#state === comparing) this.#state = next;
+    }
+  }
+
+  #activate(term: number, given?: AbortSignal): Promise<void> {
+    const { calls } = this.#thread;
+    const { logger, replicator } = this.#deps;
+    calls.tell("suspend", []);
+    return this.#compare(async (signal) => {
+      if (!this.#hasLevel) {
+        const text = `[files] The listed files are not replicated until the cluster has ${NEEDED_LEVEL}: upgrade every node, and run nornicctl upgrade finish`;
+        logger.log("warn", "files_not_replicated", text);
+        return { name: "unreplicated", term };
+      }
+      const roots = await calls.call("newRoots", []);
+      const own = async (): Promise<void> => {
+        signal.throwIfAborted();
+        await calls.call("seed", [roots, term]);
+      };
+      if (roots.length > 0) {
+        if (replicator.mode() === "standalone") await own();
+        else await this.#seeding.collect(roots, own, { isOwnFirst: this.#hasInstance, signal });
+        signal.throwIfAborted();
+        await calls.call("markSeeded", [roots, term]);
+      }
+      signal.throwIfAborted();
+      await calls.call("start", [term]);
+      return { name: "publishing", term };
+    }, given);
+  }
+
+  async #supply(roots: readonly string[]): Promise<void> {
+    if (this.#hasInstance) throw new Error("its application is still running");
+    await this.#compare(async () => {
+      await this.#thread.calls.call("seed", [roots, undefined]);
+      return { name: "waiting" };
+    });
+  }
+
+  #onTick(): void {
+    const { calls } = this.#thread;
+    const state = this.#state;
+    const pids = this.#deps.pids();
+    if (pids.join() !== this.#pids) calls.tell("setPids", [pids]);
+    this.#pids = pids.join();
+    if (state.name === "unreplicated" && this.#hasLevel && !this.#isDeposed) {
+      this.#activate(state.term).catch(() => {
+        if (this.#state.name === "waiting") this.#state = state;
+      });
+    }
+    if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
+    calls.tell("suspend", []);
+    // The next tick repeats a failed attempt.
+    this.#compare(async () => {
+      await calls.call("idle", []);
+      return { name: "idle" };
+    }).catch(() => {});
+  }
+
+  #onStatus(status: MemberStatus): void {
+    const { logger } = this.#deps;
+    const known = new Set(this.#status?.faults.map(({ path }) => path));
+    this.#status = status;
+    for (const { kind, path, cause } of status.faults) {
+      const effect = kind === "unwritable" ? "cannot be written" : "is not replicated";
+      if (!known.has(path) && kind !== "unwatched")
+        logger.log("warn", "file_failed", `[files] ${path} ${effect}: ${cause}`);
+    }
+    const { transfer, lagMs } = status;
+    if (transfer === null || lagMs < this.#reportedLagMs + FILE_LIMITS.behindMs) {
+      if (status.pending === 0) this.#reportedLagMs = 0;
+      return;
+    }
+    this.#reportedLagMs = lagMs;
+    const percent = Math.floor((100 * transfer.doneBytes) / transfer.totalBytes);
+    const text = `[files] ${status.pending} files remain; ${transfer.path} is at ${percent} %`;
+    logger.log("info", "files_progress", text);
+  }
+
+  async #send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<number[]> {
+    const { sender, replicator } = this.#deps;
+    const { term, isAwaited } = options;
+    try {
+      const data = sender.encode(["files", entry], bytes.length > 0 ? bytes : undefined);
+      const claim = { files: isAwaited ? "awaited" : "background" } as const;
+      const after = await sender.send<number[]>(data, term === undefined ? {} : { term }, claim);
+      if (this.#deps.machine.getWALPosition().index < after.index)
+        await replicator.read("ONE", { after, maxLagEntries: Number.MAX_SAFE_INTEGER });
+      return after.result;
+    } catch (error) {
+      this.#failure?.reject(error);
+      throw error;
+    }
+  }
+}
+
+const NEEDED_LEVEL = `format level ${FILES_LEVEL}`;
+
+const NO_STATUS: MemberStatus = {
+  ...{ count: 0, bytes: 0, pending: 0, lagMs: 0, oldest: null, transfer: null },
+  ...{ faults: [], faultCounts: {}, setAside: [] },
+};

@@ -1,0 +1,44 @@
+import { fileURLToPath } from "node:url";
+import type { Config, LoadedConfig } from "../../config/index.js";
+import type { FileSettings } from "../../files/listed-paths.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
+
+/** @param config - with absolute directories */
+export function fileSettings(
+  { values }: LoadedConfig,
+  config: Config,
+  database: string,
+): FileSettings {
+  // Every other setting whose name ends so holds a secret, a key or a certificate of the node.
+  const secrets = Object.entries(values).flatMap(([name, value]) =>
+    name.endsWith("_file") && name !== "sqlite_file" && typeof value === "string" ? value : [],
+  );
+  const backup = values["backup.url"];
+  const backups = backup?.startsWith("file:") ? [fileURLToPath(backup)] : [];
+  return {
+    directory: START_DIRECTORY,
+    listed: values.files ?? [],
+    local: [...(values.local_files ?? []), ...(values.sqlite_local_files ?? [])],
+    database,
+    hasPlainBackup:
+      Boolean(backup) && !values["backup.encryption_key"] && !values["backup.encryption_key_file"],
+    dataDir: config.dataDir,
+    replicationDir: config.cluster.dataDir,
+    ownPaths: [...secrets, ...backups, ...(config.configFile ? [config.configFile] : [])].map(
+      (one) => fromStartDirectory(one),
+    ),
+  };
+}
+
+/** @param deployment - one that runs the application on every member */
+export function severalWriters(deployment: string): ReplicationError {
+  return new ReplicationError(
+    "INVALID",
+    `NORNICDB_FILES cannot be used with ${deployment}, because several members would write the same files`,
+    {
+      field: "NORNICDB_FILES",
+      hint: "start one instance with nornic-replication run, and scripts with run --once; or keep the files in shared storage",
+    },
+  );
+}

@@ -1,0 +1,103 @@
+/** The files of the application that `run` supervises, beside its database. */
+
+import { ListedPaths } from "../../../files/listed-paths.js";
+import type { FileService } from "../../../files/service.js";
+import { UnlistedFiles } from "../../../files/unlisted.js";
+import type { AnyReplicator } from "../../../replication/client/index.js";
+import { reportStateProblems } from "../../../replication/client/state-problems.js";
+import type { Logger } from "../../../runtime/index.js";
+import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
+import type { ApplicationSettings } from "../application-settings.js";
+
+interface NodeDeps {
+  readonly node: SqliteNode;
+  readonly machine: SqliteMachine;
+  readonly clients: LocalClients;
+  /** The database is set up. */
+  readonly ready: Promise<void>;
+}
+
+/** The topic is a peer format. */
+const SCAN_TOPIC = "files scan";
+const SCAN_MS_MAX = 5_000;
+
+/** Kept beside the replicator, where the admin routes find them. */
+const registered = new WeakMap<object, ApplicationFiles>();
+
+/** @returns undefined unless the node belongs to `run` */
+export function applicationFilesOf(replicator: object): ApplicationFiles | undefined {
+  return registered.get(replicator);
+}
+
+/** @throws ReplicationError `INVALID` if a listed path could have no effect */
+export function checkListedPaths({ files }: ApplicationSettings): void {
+  new ListedPaths(files);
+}
+
+export class ApplicationFiles {
+  /** Undefined if no path is listed. */
+  readonly service: FileService | undefined;
+  readonly #unlisted: UnlistedFiles;
+  readonly #replicator: AnyReplicator;
+
+  private constructor(
+    replicator: AnyReplicator,
+    unlisted: UnlistedFiles,
+    service: FileService | undefined,
+  ) {
+    this.service = service;
+    this.#unlisted = unlisted;
+    this.#replicator = replicator;
+    registered.set(replicator, this);
+    reportStateProblems(replicator, () => unlisted.problems());
+    replicator.memberCalls.serve(SCAN_TOPIC, () => unlisted.scan());
+  }
+
+  /** @throws ReplicationError `INVALID` if another member has a listed path */
+  static async open(
+    { node, machine, clients, ready }: NodeDeps,
+    { files: settings }: ApplicationSettings,
+    logger: Logger,
+  ): Promise<ApplicationFiles> {
+    const { replicator } = node;
+    const unlisted = new UnlistedFiles(settings, logger);
+    if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
+    const { FileService } = await import("../../../files/service.js");
+    const { sender } = node.connectionDeps;
+    const pids = (): number[] => clients.list().map(({ pid }) => pid);
+    const service = await FileService.open({ settings, replicator, machine, sender, logger, pids });
+    ready.then(
+      () => service.start(),
+      () => {},
+    );
+    return new ApplicationFiles(replicator, unlisted, service);
+  }
+
+  /** See `FileService.prepare`. Only `--instances all` has no term, and it refuses listed paths. */
+  async prepare(term: number | undefined, signal: AbortSignal): Promise<void> {
+    if (term !== undefined) await this.service?.prepare(term, signal);
+  }
+
+  onInstanceStarted(): void {
+    this.service?.onInstanceStarted();
+    this.#unlisted.onInstanceStarted();
+  }
+
+  /** See `FileService.settle`. */
+  async settle(): Promise<void> {
+    await Promise.all([this.service?.settle(), this.#unlisted.onInstanceEnded()]);
+  }
+
+  /** Looks for unlisted files now, on every member. */
+  async scan(): Promise<void> {
+    const replicator = this.#replicator;
+    const isAlone = replicator.mode() === "standalone";
+    await Promise.all([
+      this.#unlisted.scan(),
+      this.service?.refresh(),
+      isAlone || replicator.memberCalls.call(null, SCAN_TOPIC, {}, SCAN_MS_MAX),
+    ]);
+  }
+}

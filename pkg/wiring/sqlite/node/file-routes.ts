@@ -1,0 +1,70 @@
+/** The routes behind `nornicctl files`. */
+
+import type { FastifyInstance } from "fastify";
+import { auditEntry } from "../../../admin/http/audit.js";
+import type { AdminContext } from "../../../admin/http/context.js";
+import { sendJson } from "../../../admin/http/response.js";
+import { addRoute, type RouteCall } from "../../../admin/http/route.js";
+import { ANY } from "../../../admin/http/schemas.js";
+import type { FileService } from "../../../files/service.js";
+import { ReplicationError } from "../../../replication/errors.js";
+import { invalid } from "../../../sqlite/errors.js";
+import { applicationFilesOf } from "./application-files.js";
+
+export function addFileRoutes(
+  app: FastifyInstance,
+  context: AdminContext,
+  replicator: object,
+): void {
+  const add = (
+    [method, url, role]: readonly ["GET" | "POST", string, "read" | "admin"],
+    summary: string,
+    run: (call: RouteCall) => Promise<object>,
+  ): void =>
+    addRoute(app, context, {
+      ...{ method, role, summary, tag: "admin", url: `/admin/files${url}` },
+      ...(method === "POST" && { body: ANY }),
+      responses: { 200: ANY },
+      problems: [404, 409, 504],
+      handle: async (call) => sendJson(call.reply, 200, { ...(await run(call)) }),
+    });
+  const service = (): FileService => {
+    const found = applicationFilesOf(replicator)?.service;
+    if (found !== undefined) return found;
+    throw new ReplicationError("NOT_FOUND", "this node replicates no files", {
+      hint: "list them in NORNICDB_FILES, and start the application with nornic-replication run",
+    });
+  };
+  add(["GET", "", "read"], "The number, size and lag of the replicated files", () =>
+    service().refresh(),
+  );
+  add(["GET", "/list", "admin"], "The replicated files, and those set aside here", async () => ({
+    files: await service().list(),
+    setAside: await service().listSetAside(),
+  }));
+  add(
+    ["POST", "/scan", "read"],
+    "Look for files that are not listed, on every member",
+    async () => {
+      await applicationFilesOf(replicator)?.scan();
+      return {};
+    },
+  );
+  add(["POST", "/sync", "admin"], "Wait until this member's files and the log agree", async () => ({
+    setAsideCount: await service().synchronize(),
+  }));
+  add(
+    ["POST", "/publish", "admin"],
+    "Publish the `paths`, or all, of a set-aside `set`",
+    (call) => {
+      const { set, paths = [] } = Object(call.request.body);
+      const isText = (value: unknown): boolean => typeof value === "string" && value !== "";
+      if (!isText(set) || !Array.isArray(paths) || !paths.every(isText))
+        throw invalid("nothing was published: set must be a name, and paths a list of paths");
+      const event = { event: "admin_command", action: "files publish", target: set } as const;
+      return context.service.audit.record(auditEntry(context, call.request, event), async () => ({
+        published: await service().publish(set, paths),
+      }));
+    },
+  );
+}

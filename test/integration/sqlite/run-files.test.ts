@@ -1,0 +1,178 @@
+import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
+import { pathToFileURL } from "node:url";
+import { expect, it } from "vitest";
+import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
+import { LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
+import { until } from "../../harness/until.js";
+import { checkUploads, UPLOADS } from "../../harness/uploads.js";
+import { repetition } from "../../support/lane-sampling.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
+
+const IDLE = `const db = require("better-sqlite3")("app.db"), fs = require("fs");
+  db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
+const STAY = `console.log("running"); setInterval(() => {}, 1000);`;
+
+async function nornicctl(machine: Machine, ...args: string[]) {
+  const program = machine.node([NORNICCTL, ...args]);
+  return { exit: await program.exited, text: `${program.lines.join("\n")}\n${program.err}` };
+}
+
+const textOf = (machine: Machine, name: string) => readFileSync(machine.at(name), "utf8");
+
+async function failOver(mode: "raft" | "ha_standby", settings = {}) {
+  const environments = await clusterEnvironments(mode, { ...UPLOADS.settings, ...settings });
+  const machines = environments.map((env) => new Machine(env, UPLOADS.files));
+  for (const machine of machines) machine.run(LEDGER);
+  const stopped = await nextWriter(machines);
+  await stopped.current.prints("acknowledged 1/1-21");
+  expect(await stopped.current.signal("SIGTERM")).toBe(0);
+  await stopped.run(LEDGER).prints("[application_standby]");
+  const active = await nextWriter(machines);
+  // No commit has followed it.
+  expect(textOf(active, "uploads/farewell")).toBe("1");
+  expect(statSync(active.at("key")).mode & 0o777).toBe(0o600);
+  expect(active.current.printed("failed")).toEqual([]);
+  return { machines, active };
+}
+
+it("FS-4 FS-7 the key and every row's file survive a planned stop and a kill", async () => {
+  const { machines, active } = await failOver("raft");
+  await active.current.prints("acknowledged 2/2-5");
+  await active.current.signal("SIGKILL");
+  await checkUploads(machines, await nextWriter(machines));
+});
+
+it("FS-4 the files move with the primary of a pair", repetition(), async () => {
+  const { machines, active } = await failOver("ha_standby", {
+    NORNICDB_CLUSTER_HA_SYNC_MODE: "sync",
+  });
+  await checkUploads(machines, active);
+});
+
+it("FS-1 takes the union at the first start, and lets an operator publish a follower's change", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
+  const machines = environments.map(
+    (env, at) => new Machine(env, { "app.cjs": IDLE + STAY, [`data/${at}`]: "x" }),
+  );
+  const adopted = machines[2];
+  await adopted.node(["-e", `${IDLE} fs.writeFileSync("data/key", "adopted")`]).exited;
+  machines[0].write("data/key", "stray");
+  for (const machine of machines) machine.run(["node", "app.cjs"]);
+  const isActive = ({ current }: Machine) => current.lines.includes("running");
+  const active = await until("the application runs", async () => machines.find(isActive), 1_200);
+  expect(["0", "1", "2", "key"].map((name) => textOf(active, `data/${name}`)).join()).toBe(
+    "x,x,x,adopted",
+  );
+
+  const idle = machines.findLast((one) => one !== active);
+  const edit = idle.once(["node", "-e", `fs.appendFileSync("data/key", ", rotated")`]);
+  expect(await edit.exited).toBe(1);
+  expect(edit.err).toContain("nornicctl files publish");
+  expect((await nornicctl(active, "doctor")).text).toContain("files_set_aside");
+  const listed = JSON.parse((await nornicctl(idle, "files", "list", "--set-aside", "--json")).text);
+  const { set, file } = listed.files.at(-1);
+  expect(readFileSync(file, "utf8")).toBe("adopted, rotated");
+  expect((await nornicctl(idle, "files", "publish", set)).text).toContain("published data/key");
+  await until("the leader has it", async () => textOf(active, "data/key") === "adopted, rotated");
+  expect((await nornicctl(active, "status")).text).toMatch(/files +4, 19 bytes; lag/);
+  expect((await nornicctl(idle, "verify")).exit).toBe(0);
+});
+
+it("restores the files after the loss of the disk, and to an earlier position", async () => {
+  const settings = {
+    NORNICDB_FILES: "data",
+    NORNICDB_BACKUP_URL: pathToFileURL(scratchDirectory()).href,
+    NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+  };
+  const store = (text: string) => [
+    "node",
+    "-e",
+    `${IDLE} fs.mkdirSync("data", { recursive: true });
+      fs.writeFileSync("data/key", "${text}"); db.exec("INSERT INTO t VALUES ('${text}')")`,
+  ];
+  const lost = new Machine(settings);
+  for (const text of ["first", "second"]) expect(await lost.run(store(text)).exited).toBe(0);
+
+  const machine = new Machine(settings);
+  const read = `${IDLE} console.log("key", fs.readFileSync("data/key", "utf8")); ${STAY}`;
+  await machine.run(["node", "-e", read]).prints("key second");
+  const log = await nornicctl(machine, "backup", "log");
+  const [position] = log.text.match(/^\d+(?=.*VALUES \('first'\))/m);
+  const restore = await nornicctl(machine, "restore", "--position", position, "--files", "earlier");
+  expect([restore.exit, textOf(machine, "earlier/data/key")], restore.text).toEqual([0, "first"]);
+  expect((await nornicctl(machine, "files", "import", "earlier")).text).toContain(
+    "published data/key",
+  );
+  await until("the disk has it", async () => textOf(machine, "data/key") === "first");
+  expect((await nornicctl(machine, "doctor")).text).toMatch(/files enter an unencrypted backup/);
+
+  await nornicctl(machine, "sqlite", "export", "copy.db");
+  expect(readFileSync(machine.at("copy.db"), "latin1")).not.toContain("_nornic_file");
+  expect((await nornicctl(machine, "sqlite", "import", "copy.db", "--yes")).exit).toBe(0);
+  await machine.current.prints("key first");
+  expect((await nornicctl(machine, "sql", "SELECT * FROM _nornic_file_data")).text).toContain(
+    "reserved",
+  );
+});
+
+it("names the files that a failover would lose, with the setting that covers them", async () => {
+  const files = {
+    "public/index.html": "",
+    "app.cjs": `const fs = require("fs");
+      require("better-sqlite3")("state/app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");
+      fs.mkdirSync("public/uploads/2027", { recursive: true });
+      for (const name of ["state/key", "public/uploads/2027/a.png", "debug.log"])
+        if (!fs.existsSync(name)) fs.writeFileSync(name, "x");
+      ${STAY}`,
+    "state/.keep": "",
+  };
+  const settings = { NORNICDB_SQLITE_FILE: "state/app.db", NORNICDB_LOCAL_FILES: "*.log" };
+  const machine = new Machine(settings, files);
+  await machine.run(["node", "app.cjs"]).prints("running");
+  const doctor = await nornicctl(machine, "doctor");
+  expect(doctor.text).toContain("written public/uploads/2027/a.png, state/key, which a failover");
+  expect(doctor.text).toContain("NORNICDB_FILES=public/uploads,state on every member");
+  await machine.current.prints("[files_unlisted]");
+  // The key is not written again.
+  await machine.current.signal("SIGTERM");
+  await machine.run(["node", "app.cjs"]).prints("running");
+  expect(await nornicctl(machine, "status")).toEqual({
+    exit: 0,
+    text: expect.stringContaining("state/key"),
+  });
+
+  await machine.current.signal("SIGTERM");
+  Object.assign(settings, { NORNICDB_FILES: "public/uploads,state" });
+  await machine.run(["node", "app.cjs"]).prints("running");
+  expect((await nornicctl(machine, "doctor")).text).not.toContain("files_unlisted");
+  expect((await nornicctl(machine, "files", "list")).text.match(/^\S+(?= +file)/gm)).toEqual([
+    "public/uploads/2027/a.png",
+    "state/.keep",
+    "state/key",
+  ]);
+});
+
+it("a member that cannot write a file starts no instance, and says why", async () => {
+  const machine = new Machine({ NORNICDB_FILES: "volume/key" }, { "volume/key": "k" });
+  expect(await machine.run(["node", "-e", IDLE]).exited).toBe(0);
+  rmSync(machine.at("volume"), { recursive: true });
+  machine.write("volume", "not a directory");
+  const run = machine.run(["node", "-e", IDLE + STAY]);
+  await run.prints("volume/key cannot be written");
+  expect(run.lines).toEqual([]);
+  rmSync(machine.at("volume"));
+  await run.prints("running");
+  expect(textOf(machine, "volume/key")).toBe("k");
+});
+
+it("refuses the setting where several members would write the files", async () => {
+  const machine = new Machine({ NORNICDB_FILES: "data" });
+  const all = machine.run(["node", "-e", IDLE], ["--instances", "all"]);
+  expect(await all.exited).toBe(78);
+  expect(all.err).toContain("NORNICDB_FILES cannot be used with --instances all");
+  const preloaded = machine.node(["--require", `${ROOT}/dist/lib/register.cjs`, "-e", IDLE]);
+  expect(await preloaded.exited).toBe(1);
+  expect(preloaded.err).toContain("NORNICDB_FILES cannot be used with the preload alone");
+  expect(existsSync(machine.at("app.db"))).toBe(false);
+});
