@@ -58,6 +58,10 @@ function nodeSqlite() {
         const db = new DatabaseSync(name);
         return [db.prepare("SELECT count(*) FROM t").get(), db.location() === path.resolve(file)];
       }),
+    "a read-only URI"() {
+      const db = new DatabaseSync(`${pathToFileURL(file)}?mode=ro`);
+      return [db.prepare("SELECT v FROM t").all(), attempt(() => db.exec("DELETE FROM t"))];
+    },
     "classes and their members"(db) {
       class Own extends DatabaseSync {
         prepare(sql) {
