@@ -67,9 +67,6 @@ export interface HaTiming extends PeerTiming {
   /** Interval between probes that check whether a silent peer's process is down. */
   readonly probeMs: number;
   readonly leaseTtlMs: number;
-  /**
-   * How long the primary batches WAL entries before sending them, unless a write waits for a
-   * standby's acknowledgement; 0 disables batching.
-   */
-  readonly batchDelayMs: number;
+  /** The batch timeout of `async`; 0 in the other sync modes. */
+  readonly batchTimeoutMs: number;
 }

@@ -108,8 +108,7 @@ function toTiming(settings: HaSettings): HaTiming {
     callTimeoutMs: Math.max(1_000, failoverTimeoutMs),
     probeMs: Math.max(tickMs, Math.floor(heartbeatMs / 4)),
     leaseTtlMs,
-    // Batch for only half of the configured timeout, so that a late timer does not exceed it.
-    batchDelayMs: settings.syncMode === "async" ? Math.floor(settings.batchTimeoutMs / 2) : 0,
+    batchTimeoutMs: settings.syncMode === "async" ? settings.batchTimeoutMs : 0,
     // A promotion only begins at the failover timeout.
     leaderWaitMs: Math.min(2 * handOverMs, LEADER_WAIT_SHARE * retryMs),
     retryMs,

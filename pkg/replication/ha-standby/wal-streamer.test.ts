@@ -10,10 +10,11 @@ import type { WalBatch } from "./messages.js";
 import { WalStreamer } from "./wal-streamer.js";
 
 const to = "b" as NodeId;
-const BATCH_DELAY_MS = 5;
+const BATCH_TIMEOUT_MS = 10;
+const BATCH_DELAY_MS = 3;
 const BATCH_MAX = 10;
 
-function open(batchDelayMs = BATCH_DELAY_MS, commitsOnReceipt = false) {
+function open(batchTimeoutMs = BATCH_TIMEOUT_MS, commitsOnReceipt = false) {
   const time = new VirtualTime();
   const batches: WalBatch[] = [];
   const inputs: HaInput[] = [];
@@ -38,7 +39,8 @@ function open(batchDelayMs = BATCH_DELAY_MS, commitsOnReceipt = false) {
   const streamer = new WalStreamer({
     log: log as unknown as LogStore,
     timers: time,
-    batchDelayMs,
+    clock: time,
+    batchTimeoutMs,
     commitsOnReceipt,
     state: () => state as unknown as HaState,
     inFlight: new InFlightAppends(),
@@ -74,6 +76,22 @@ describe("HB-52 entries that no write waits on", () => {
     await time.advance(1);
     expect(sent()).toEqual([[1, 2, 3, 4]]);
     expect(inputs).toMatchObject([{ kind: "sent", upTo: 4 }]);
+  });
+
+  it.each([
+    { timeoutMs: 10, writeEndsMs: 4.5, sentMs: 5 },
+    { timeoutMs: 10, writeEndsMs: 100, sentMs: 7 },
+    { timeoutMs: 2, writeEndsMs: 100, sentMs: 1 },
+    { timeoutMs: 100, writeEndsMs: 35, sentMs: 40 },
+  ])("wait for a gap between writes: %o", async ({ timeoutMs, writeEndsMs, sentMs }) => {
+    const { time, state, ask: request, sent } = open(timeoutMs);
+    state.waiting.push({ wants: [null] });
+    time.after(writeEndsMs, () => state.waiting.pop());
+    request();
+    await time.advance(sentMs - 0.25);
+    expect(sent()).toEqual([]);
+    await time.advance(0.25);
+    expect(sent()).toEqual([[1]]);
   });
 
   it.each([

@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId } from "../../base/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { SendEntries } from "../core/sending.js";
 import type { Durability } from "../core/state.js";
 import { type EntriesReceiver, sendEntries } from "../driver/peers/send-entries.js";
@@ -12,11 +12,12 @@ import { toWalBatch, type WalBatch } from "./messages.js";
 export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;
   readonly timers: Timers;
+  readonly clock: Clock;
   /**
-   * How long the primary batches WAL entries before sending them, unless a write waits for a
-   * standby's acknowledgement; 0 disables batching.
+   * The time within which the primary sends entries for which no write awaits a standby's
+   * acknowledgement, in milliseconds. Below 2, it does not batch them.
    */
-  readonly batchDelayMs: number;
+  readonly batchTimeoutMs: number;
   /** True in `semi_sync`, where a commit waits for a standby but not for its sync. */
   readonly commitsOnReceipt?: boolean;
   state(): HaState;
@@ -28,6 +29,22 @@ export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   sentLater(input: HaInput): void;
 }
 
+/**
+ * The shares of the batch timeout between which a batch is sent in the first gap between writes. The
+ * rest is left for a late timer.
+ */
+const EARLIEST_SHARE = 0.3;
+const LATEST_SHARE = 0.7;
+/** The interval at which a gap is looked for, as such a share. */
+const POLL_SHARE = 0.1;
+
+interface DelayedBatch {
+  readonly effect: SendEntries;
+  /** When it is sent even during a write. */
+  readonly latestMs: number;
+  stop: Cancel;
+}
+
 /** A stream is steady once a standby has been sent this many batches in one tick. */
 const STEADY_BATCHES = 8;
 
@@ -37,12 +54,12 @@ const needsStandbyAck = ({ durability }: Pick<Write, "durability">) =>
 /**
  * HB-52: streams the WAL to each standby. The protocol state machine tracks each standby's position
  * and flow-control window, and chooses the entries to send. They are sent at once if a write waits
- * for a standby's acknowledgement; otherwise they are batched for `batchDelayMs`, because the
+ * for a standby's acknowledgement; otherwise they are batched, because the
  * per-message overhead exceeds the cost of the entries.
  */
 export class WalStreamer {
   readonly #deps: WalStreamerDeps;
-  readonly #delayed = new Map<NodeId, { readonly effect: SendEntries; readonly stop: Cancel }>();
+  readonly #delayed = new Map<NodeId, DelayedBatch>();
   /** Batches sent to all standbys in tick `at`, and in the tick before. */
   #rate = { at: 0, batches: 0, before: 0 };
 
@@ -51,15 +68,28 @@ export class WalStreamer {
   }
 
   take(effect: SendEntries): void {
-    const { timers, batchDelayMs } = this.#deps;
+    const { clock, timers, batchTimeoutMs } = this.#deps;
     this.#delayed.get(effect.to)?.stop();
     this.#delayed.delete(effect.to);
     if (!this.#mayDelay(effect)) {
       this.#deps.sent(this.#send(effect));
       return;
     }
-    const stop = timers.after(batchDelayMs, () => this.#flushTo(effect.to));
-    this.#delayed.set(effect.to, { effect, stop });
+    const delayed: DelayedBatch = {
+      effect,
+      latestMs: clock.monotonicMs() + LATEST_SHARE * batchTimeoutMs,
+      stop: timers.after(Math.round(EARLIEST_SHARE * batchTimeoutMs), () => this.#poll(delayed)),
+    };
+    this.#delayed.set(effect.to, delayed);
+  }
+
+  /** A send would compete with a write in progress for this thread, and for its core. */
+  #poll(delayed: DelayedBatch): void {
+    const { clock, timers, batchTimeoutMs, state } = this.#deps;
+    const pollMs = Math.ceil(POLL_SHARE * batchTimeoutMs);
+    if (state().waiting.length > 0 && clock.monotonicMs() + pollMs <= delayed.latestMs)
+      delayed.stop = timers.after(pollMs, () => this.#poll(delayed));
+    else this.#flushTo(delayed.effect.to);
   }
 
   /** Flushes the delayed batches if one of these writes waits for a standby's acknowledgement. */
@@ -74,9 +104,9 @@ export class WalStreamer {
   }
 
   #mayDelay({ to, from, upTo, entriesMax }: SendEntries): boolean {
-    const { batchDelayMs, state } = this.#deps;
+    const { batchTimeoutMs, state } = this.#deps;
     const { lead, waiting, owed } = state();
-    if (batchDelayMs === 0 || upTo - from >= entriesMax) return false;
+    if (batchTimeoutMs < 2 || upTo - from >= entriesMax) return false;
     if (lead === null || lead.switchover !== null || owed.length > 0) return false;
     if (lead.peers.get(to)?.progress.phase !== "replicate") return false;
     return !waiting.some(({ wants }) => wants?.some((want) => want !== null && want !== "local"));
