@@ -83,7 +83,7 @@ export const DEFAULT_LIMITS: ReplicationLimits = {
   gatheredBytesMax: MIB / 4,
   pendingReadsMax: 10_000,
   commandBytesMax: 24 * MIB,
-  applyBatchEntriesMax: 64,
+  applyBatchEntriesMax: 512,
   applyBatchBytesMax: MIB / 4,
   applyGatherMs: 50,
   trailingEntries: 10_000,

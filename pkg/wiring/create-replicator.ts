@@ -219,7 +219,7 @@ const APPLY_TIMEOUT_MS = 20_000;
  * Limits of an apply batch for an application's state machine, where every batch is a round
  * trip between two threads.
  */
-const APPLY_BATCH_LIMITS = { applyBatchEntriesMax: 512, applyBatchBytesMax: 1024 * 1024 };
+const APPLY_BATCH_LIMITS = { applyBatchBytesMax: 1024 * 1024 };
 
 /**
  * Warns about settings that have no effect on this store. Configuration validation cannot

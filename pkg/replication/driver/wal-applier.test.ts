@@ -81,8 +81,9 @@ test("DR-13 batches unawaited entries until a timeout, a catch-up or a full batc
   expect(driver.applier.applied.index).toBe(5);
   expect(batches).toEqual([3, 2]);
   expect(driver.applier.catchUp()).toBeUndefined();
-  await commit(5 + DEFAULT_LIMITS.applyBatchEntriesMax);
-  expect(batches).toEqual([3, 2, DEFAULT_LIMITS.applyBatchEntriesMax]);
+  // The first batches have 64 entries.
+  await commit(5 + 64);
+  expect(batches).toEqual([3, 2, 64]);
 });
 
 test("DR-13 does not delay entries that are committed during a catch-up", async () => {

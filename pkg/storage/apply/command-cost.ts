@@ -9,6 +9,11 @@ import { INDEX_KEYSPACE } from "../tables/row-store.js";
  */
 export const SHORT_COST_MAX = 2_000;
 /**
+ * The most entries that are applied without yielding. The cost does not include the stored size of a
+ * record, so a full batch of small updates can still take long.
+ */
+export const SHORT_ENTRIES_MAX = 64;
+/**
  * Highest cost of a batch that is applied in slices. A limit is needed because parsing a command
  * and serializing its changed records cannot yield.
  */

@@ -26,6 +26,7 @@ import { DigestSums } from "../integrity/digest-sums.js";
 import {
   BYTES_PER_STEP,
   SHORT_COST_MAX,
+  SHORT_ENTRIES_MAX,
   SLICED_BYTES_MAX,
   SLICED_COST_MAX,
 } from "./command-cost.js";
@@ -274,16 +275,30 @@ export class StateEngine<Rules extends StateRules = StateRules> {
 
   /**
    * Variant of `apply` for a thread that also runs replication and must not block for long.
-   * @returns the results if the batch costs at most `SHORT_COST_MAX`. Otherwise nothing has been
-   * applied, and the result is the batch's slices, or undefined if it cannot be sliced.
+   * @returns the results if the batch is within `SHORT_COST_MAX` and `SHORT_ENTRIES_MAX`. Otherwise
+   * nothing has been applied,
+   * and the result is the batch's slices, or undefined if it cannot be sliced.
    */
   applyIfShort(entries: readonly Entry[]): ApplyResult[] | Slices<ApplyResult[]> | undefined {
     const parsed = this.#readAhead(entries);
     if (parsed === undefined) return undefined;
     let next = 0;
-    if (isShort(parsed)) return this.apply(entries, () => parsed[next++] as ParsedEntry);
+    const open = () => parsed[next++] as ParsedEntry;
+    if (isShort(parsed))
+      return entries.length <= SHORT_ENTRIES_MAX
+        ? this.apply(entries, open)
+        : this.#applyInParts(entries, open);
     const sliced = entries.some(({ kind }) => kind === "level") ? undefined : toSliced(parsed);
     return sliced && this.#applyInSlices(entries, sliced);
+  }
+
+  *#applyInParts(entries: readonly Entry[], open: () => ParsedEntry): Slices<ApplyResult[]> {
+    const results: ApplyResult[] = [];
+    for (let at = 0; at < entries.length; at += SHORT_ENTRIES_MAX) {
+      if (at > 0) yield;
+      results.push(...this.apply(entries.slice(at, at + SHORT_ENTRIES_MAX), open));
+    }
+    return results;
   }
 
   /** Decodes each command at the format level that it will be applied at, and changes nothing. */

@@ -4,6 +4,7 @@ import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { VirtualTime } from "../../../test/support/index.js";
+import { DEFAULT_LIMITS } from "../../replication/limits.js";
 import { type Entry, encodeLevel } from "../../replication/ports/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { runToCompletion, SLICE_STEPS } from "../apply/slices.js";
@@ -75,6 +76,31 @@ it("ST-78 a long batch is left unapplied, and short ones give the usual results"
   expect(writer.applyIfShort([index])).toBeUndefined();
   const digest = writer.digest();
   expect(digest.position.index).toBe(5);
+});
+
+it("ST-78 a full batch of small commands yields, because they may change large records", () => {
+  const log = new Entries();
+  const properties = { text: "x".repeat(32 * 1024) };
+  const created = [log.command([{ op: "put_node", id: "a", properties }])];
+  const batch = Array.from({ length: DEFAULT_LIMITS.applyBatchEntriesMax }, (_, n) =>
+    log.command([
+      n % 2 === 0
+        ? { op: "patch_node", id: "a", properties: { n } }
+        : { op: "delete_node", id: "b" },
+    ]),
+  );
+  writer.applyBatch(created);
+  const slices = slicesOf(writer, batch);
+  let next: IteratorResult<void>;
+  do {
+    const before = writer.applied.index;
+    next = slices.next();
+    expect(writer.applied.index - before).toBeLessThanOrEqual(64);
+  } while (!next.done);
+  const oracle = open();
+  oracle.applyBatch(created);
+  expect(next.value).toEqual(batch.flatMap((entry) => oracle.applyBatch([entry])));
+  expect(writer.digest()).toEqual(oracle.digest());
 });
 
 it("ST-78 a command with one large value is not short", () => {

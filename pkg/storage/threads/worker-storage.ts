@@ -386,7 +386,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
         : [workerData.control, workerData.owner, workerData.keeper];
     const name = `storage-${program}`;
     const isWide = program === "writer" && threadModel(this.#options.settings).hasLargeCommands;
-    const limits = own === undefined ? THREAD_LIMITS : WIDE_THREAD_LIMITS;
+    const limits = program === "writer" ? WIDE_THREAD_LIMITS : THREAD_LIMITS;
     const worker = startThread(url, {
       workerData,
       transferList,
