@@ -48,7 +48,7 @@ export async function benchLatency(directory: string): Promise<void> {
 const LIGHT_LOAD = 200;
 
 /** Restricts all threads of a process to these cores, and returns the previous ones. */
-function pin(pid: number | undefined, cores: string): string {
+export function pin(pid: number | undefined, cores: string): string {
   const output = execFileSync("taskset", ["-a", "-c", "-p", cores, `${pid}`], { encoding: "utf8" });
   return /: (\S+)/.exec(output)?.[1] ?? cores;
 }
@@ -108,7 +108,7 @@ interface HistogramValue {
 }
 
 /** The delay from append to send: the upper bounds of the buckets that contain p50 and p99. */
-async function appendToSent(replicator: Pair["replicator"]): Promise<Figures> {
+export async function appendToSent(replicator: Pair["replicator"]): Promise<Figures> {
   const { registry } = (await replicator.metrics()) as { readonly registry: unknown };
   const metrics = registry as { readonly name: string; readonly values: HistogramValue[] }[];
   const values = metrics.find(({ name }) => name === DELAY_METRIC)?.values ?? [];

@@ -7,6 +7,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   failover: () => import("./failover.js"),
   application: () => import("./application.js"),
   deployment: () => import("./deployment.js"),
+  "ha-builds": () => import("./ha-builds.js"),
   "ha-memory": () => import("./ha-memory.js"),
   regions: () => import("./regions.js"),
   "region-backlog": () => import("./region-backlog.js"),

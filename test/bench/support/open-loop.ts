@@ -11,11 +11,12 @@ const TICK_MS = 1;
 export async function openLoop(
   perSecond: number,
   operation: () => Promise<unknown>,
+  { warmUpMs = WARM_UP_MS, seconds = SECONDS } = {},
 ): Promise<Measured> {
   const lat: number[] = [];
   const startMs = performance.now();
-  const fromMs = startMs + WARM_UP_MS;
-  const untilMs = fromMs + SECONDS * 1000;
+  const fromMs = startMs + warmUpMs;
+  const untilMs = fromMs + seconds * 1000;
   const open = new Set<Promise<void>>();
   let readCpu: (() => number) | undefined;
   let started = 0;
@@ -43,7 +44,7 @@ export async function openLoop(
   await Promise.all(open);
   lat.sort((a, b) => a - b);
   return {
-    opsPerSecond: lat.length / SECONDS,
+    opsPerSecond: lat.length / seconds,
     p50Ms: percentile(lat, 50),
     p99Ms: percentile(lat, 99),
     cpuCores,
