@@ -184,9 +184,9 @@ export class FileMember {
       stay.isForced = true;
       try {
         await this.#work(stay);
-        // A file that was set aside may have been in the way of others.
+        // Space may have returned, or a file that was set aside may have been in the way.
         for (const [key, { kind }] of this.#faults)
-          if (kind === "unwritable") this.#changes.enqueue(key);
+          if (kind !== "unwatched") this.#changes.enqueue(key);
         await this.#work(stay);
       } finally {
         stay.isForced = false;

@@ -154,8 +154,10 @@ export class FileService {
    * @returns how many files it has set aside since it started
    */
   async synchronize(): Promise<number> {
-    for (let waitedMs = 0; ["waiting", "comparing"].includes(this.status.state); ) {
-      if (this.#state.name === "waiting") waitedMs += POLL_MS;
+    const isSettled = (): boolean =>
+      !this.#hasLevel || this.#state.name === "idle" || this.#state.name === "publishing";
+    for (let waitedMs = 0; !isSettled(); ) {
+      if (this.#state.name !== "comparing") waitedMs += POLL_MS;
       if (waitedMs > LEADER_WAIT_MS || this.#closing !== undefined)
         throw new ReplicationError("NO_LEADER", "this member's files are not current", {
           hint: "find the cause: nornicctl doctor",

@@ -6,6 +6,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   ha: () => import("./ha.js"),
   failover: () => import("./failover.js"),
   application: () => import("./application.js"),
+  files: () => import("./files.js"),
   deployment: () => import("./deployment.js"),
   "ha-builds": () => import("./ha-builds.js"),
   "ha-memory": () => import("./ha-memory.js"),

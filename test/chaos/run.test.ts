@@ -9,6 +9,7 @@ import { requires } from "../harness/prerequisites.js";
 import { SERVER, Server, servingFirst } from "../harness/served.js";
 import { checkLedger, isRunning, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
 import { until } from "../harness/until.js";
+import { checkUploads, UPLOADS } from "../harness/uploads.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 import { NetworkLab } from "./support/network-lab.js";
 
@@ -40,7 +41,7 @@ const LAYOUTS: Record<string, { readonly ids: readonly string[]; readonly topolo
 };
 
 /** Each member runs in a network namespace of its own. */
-async function deploy(mode: string, settings = {}) {
+async function deploy(mode: string, settings = {}, files = {}) {
   const { ids, topology } = LAYOUTS[mode];
   const lab = await NetworkLab.create(ids.length);
   onTestFinished(() => lab[Symbol.asyncDispose]());
@@ -53,7 +54,7 @@ async function deploy(mode: string, settings = {}) {
       NORNICDB_ADMIN_ADDR: "127.0.0.1:7474",
       ...settings,
     };
-    return new Machine(env, {}, lab.hosts[at].wrapper);
+    return new Machine(env, files, lab.hosts[at].wrapper);
   });
   const witness = all[ids.indexOf("witness")];
   witness?.node([NORNICD], { NORNICDB_SQLITE_FILE: undefined, NORNICDB_ADMIN_ADDR: undefined });
@@ -108,32 +109,41 @@ const FAULTS: Record<string, (deployment: Deployment, active: Machine) => () => 
 };
 
 describe.each(Object.keys(LAYOUTS))("%s", requires("namespaces"), (mode) => {
-  it("one instance serves through crashes and machine faults, and no write is lost", async () => {
-    const deployment = await deploy(mode);
-    const { machines, settled } = deployment;
-    const crashed = await settled();
-    const first = crashed.instance.pid;
-    process.kill(first, "SIGKILL");
-    await until("the command has restarted", async () => crashed.instance.pid !== first);
-    expect(await settled()).toBe(crashed);
-    const pauses: Record<string, number[]> = {};
-    for (let round = 0; round < ROUNDS && machines.length > 1; round += 1) {
-      for (const [name, inject] of Object.entries(FAULTS)) {
-        const active = await settled();
-        const { pid } = active.instance;
-        const startMs = performance.now();
-        const heal = inject(deployment, active);
-        const successor = await nextWriter(machines.filter((one) => one !== active));
-        const pauseMs = Math.round(performance.now() - startMs - successor.instance.startMs);
-        pauses[name] = [...(pauses[name] ?? []), pauseMs];
-        heal();
-        await until("the former instance has ended", async () => !isRunning(pid));
+  it.for([
+    ["write", { settings: {}, files: {} }],
+    ["row's file", UPLOADS],
+  ])(
+    "one instance serves through crashes and machine faults, and no %s is lost",
+    async ([, workload]) => {
+      const deployment = await deploy(mode, workload.settings, workload.files);
+      const { machines, settled } = deployment;
+      const crashed = await settled();
+      const first = crashed.instance.pid;
+      process.kill(first, "SIGKILL");
+      await until("the command has restarted", async () => crashed.instance.pid !== first);
+      expect(await settled()).toBe(crashed);
+      const pauses: Record<string, number[]> = {};
+      for (let round = 0; round < ROUNDS && machines.length > 1; round += 1) {
+        for (const [name, inject] of Object.entries(FAULTS)) {
+          const active = await settled();
+          const { pid } = active.instance;
+          const startMs = performance.now();
+          const heal = inject(deployment, active);
+          const successor = await nextWriter(machines.filter((one) => one !== active));
+          const pauseMs = Math.round(performance.now() - startMs - successor.instance.startMs);
+          pauses[name] = [...(pauses[name] ?? []), pauseMs];
+          heal();
+          await until("the former instance has ended", async () => !isRunning(pid));
+        }
       }
-    }
-    await checkLedger(machines, await settled());
-    console.log(`${mode}: pauses in ms without the application's start: ${JSON.stringify(pauses)}`);
-    expect(Math.max(0, ...(pauses.kill ?? []))).toBeLessThan(FAILOVER_MS);
-  });
+      if (machines.length === 1) await FAULTS.kill(deployment, crashed)();
+      await checkUploads(machines, await settled());
+      console.log(
+        `${mode}: pauses in ms without the application's start: ${JSON.stringify(pauses)}`,
+      );
+      expect(Math.max(0, ...(pauses.kill ?? []))).toBeLessThan(FAILOVER_MS);
+    },
+  );
 });
 
 it.for(["raft", "ha_standby"])(

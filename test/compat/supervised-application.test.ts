@@ -59,6 +59,20 @@ describe.each(releasesFrom("d287e9c5"))("the data of `run` of %s opens intact", 
     await expectExport(unstarted);
   });
 
+  it("and its files are replicated once the upgrade is finished", async () => {
+    const machine = new Machine({ NORNICDB_FILES: "key" }, { key: "secret" });
+    unpackReleased(release, "run", machine.directory);
+    const run = machine.run(["node", "-e", `${READER} setInterval(() => {}, 1000)`]);
+    await run.prints("[files_not_replicated]");
+    await run.prints("notes");
+    expect(await nornicctl(machine, "status")).toMatch(/^files +not replicated yet/m);
+    await nornicctl(machine, "upgrade", "finish");
+    const script = machine.once(["node", "-e", `fs.appendFileSync("key", ", rotated")`]);
+    expect(await script.exited, script.err).toBe(0);
+    expect(await nornicctl(machine, "files", "list")).toMatch(/^key +file +15 bytes/m);
+    expect(run.lines).toHaveLength(1);
+  });
+
   it("after a restore that replays an import, a schema edit and local times", async () => {
     const machine = new Machine();
     const backup = unpackReleased(release, "run-backup", scratchDirectory());
