@@ -37,6 +37,8 @@ const server = require("node:http").createServer((request, response) => {
   if (action !== "healthz") ACTIONS[action](Number(amount));
   response.writeHead(isReady ? 200 : 500).end(`${process.pid}`);
 });
+// After a slow turn of the event loop, this timeout would close connections whose request is waiting.
+server.keepAliveTimeout = 0;
 if (release === "silent") setInterval(() => {}, 1_000);
 else server.listen(process.env.PORT, "127.0.0.1");
 
