@@ -11,6 +11,8 @@ import {
   readExample,
   startHaproxy,
   startMember,
+  upload,
+  workOnVolume,
 } from "../harness/runbooks/example-application.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
@@ -34,7 +36,8 @@ async function openMachines(cwd: string): Promise<Machines> {
     const env = Object.fromEntries(variables.map((pair) => pair.split("=")));
     const url = `http://127.0.0.1:${portOf(machines, id, 7474)}`;
     const PORT = portOf(machines, id, Number(env.PORT));
-    return startMember(cwd, words("ExecStart").split(" "), { ...env, PORT }, url);
+    const volume = workOnVolume(cwd, machines.localize(id, "/var/lib/app"));
+    return startMember(volume, words("ExecStart").split(" "), { ...env, PORT }, url);
   });
   onTestFinished(() => machines.close());
   return machines;
@@ -105,8 +108,8 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
 
   await follow("Configure the nodes");
   for (const id of IDS) {
-    machines.configure(id, page.of("yaml")[0].text);
-    for (const name of ["secret", "tokens"])
+    machines.configure(id, page.of("yaml")[0].text.replace("files: [/var/lib/app/", "files: ["));
+    for (const name of ["secret", "backup.key", "tokens"])
       copyFileSync(path.join(cwd, name), path.join(machines.settingsOf(id), name));
   }
   await follow("Start the cluster");
@@ -116,6 +119,8 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
     .replace(/(?<=server (\w+) .* port )7474/g, (_, id) => portOf(machines, id, 7474));
   startHaproxy(cwd, machines.localize("n1", shown));
   expect(await seats()).toBe("");
+  const link = await upload(`http://${address}`, "A poster");
+  const download = async () => (await fetch(`http://${address}${link}`)).text();
   for (const title of ["Add a proxy", "Run a migration", "Deploy a release"]) await follow(title);
   await untilAllVote(machines);
   await follow("Fail over");
@@ -133,6 +138,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
     return all.some(({ status }) => status === 200);
   });
   await sell("1B");
+  expect(await download()).toBe("A poster");
   await machines.start(leader);
   await untilAllVote(machines);
   await followIn("raft.md", "Replace a disk");
@@ -154,6 +160,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
   await untilAllVote(machines);
   await sell("1D");
   expect(await seats()).toBe("1A,1B,1D");
+  expect(await download()).toBe("A poster");
 
   await follow("Return to a plain file");
   const plain = new Database(machines.localize("n1", "/var/lib/app/app.db"));

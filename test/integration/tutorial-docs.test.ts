@@ -39,6 +39,7 @@ it("the tutorial's service is adopted, migrates, is restored, leaves and fails o
   const substitutions = new Map([
     [":8080", `:${port}`],
     ["=8080", `=${port}`],
+    ["/tmp/earlier.db", `${cwd}-earlier.db`],
   ]);
   const page = new Runbook(PAGE, { cwd, attemptsMax: 20, shells: () => [{ substitutions }] });
   let variables = "";
@@ -62,7 +63,9 @@ it("the tutorial's service is adopted, migrates, is restored, leaves and fails o
   const interrupt = async (): Promise<void> => {
     await first?.kill("SIGINT");
     // The tutorial kills a node, which the others rightly report if it stays down for 10 s.
-    expect(first?.output() ?? "").not.toMatch(/(?<!\[problem_persists\] )Warning|doubtful/);
+    expect(first?.output() ?? "").not.toMatch(
+      /(?<!\[problem_persists\] )Warning|doubtful|\[files_/,
+    );
   };
 
   const lines = page.text.split("\n");

@@ -22,6 +22,7 @@ ENV PATH=/app/node_modules/.bin:$PATH \
     PORT=8080 \
     DATABASE_FILE=/data/app.db \
     NORNICDB_SQLITE_FILE=/data/app.db \
+    NORNICDB_FILES=/data/uploads \
     NORNICDB_DATA_DIR=/data/app.db.nornic
 USER 10001:10001
 VOLUME /data

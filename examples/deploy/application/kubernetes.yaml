@@ -170,12 +170,13 @@ spec:
             - name: NORNICDB_CLUSTER_RAFT_PEERS
               value: app-0:app-0.app-nodes:7688,app-1:app-1.app-nodes:7688,app-2:app-2.app-nodes:7688
             # Without a backup, the loss of all volumes starts an empty database.
-            # Add the two keys to the secret app-nornic.
+            # Add the three keys to the secret app-nornic.
             #backup - {name: NORNICDB_BACKUP_URL, value: "s3://BUCKET/PREFIX"}
             #backup - {name: NORNICDB_BACKUP_S3_ENDPOINT, value: "https://HOST"}
             #backup - {name: NORNICDB_BACKUP_S3_REGION, value: REGION}
             #backup - {name: NORNICDB_BACKUP_S3_ACCESS_KEY_ID_FILE, value: /secrets/s3-key-id}
             #backup - {name: NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE, value: /secrets/s3-secret}
+            #backup - {name: NORNICDB_BACKUP_ENCRYPTION_KEY_FILE, value: /secrets/backup.key}
             #backup - {name: NORNICDB_BACKUP_RESTORE_IF_EMPTY, value: "true"}
           # Allows 10 minutes. The replay of the log must fit into that time.
           startupProbe:

@@ -1,7 +1,7 @@
 /** Runs the files of `examples/deploy/application` as processes on this machine. */
 
 import { spawn } from "node:child_process";
-import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { spawnServer } from "../../../cmd/testing/launcher/index.js";
@@ -22,6 +22,24 @@ export function exampleProject(): string {
     "nornic-replication": `exec "${process.execPath}" "${LAUNCHER}" "$@"`,
   });
   return cwd;
+}
+
+/**
+ * Makes a machine's volume a working directory of the example. Members must spell a listed path
+ * alike, so on one host it has to be relative.
+ */
+export function workOnVolume(project: string, volume: string): string {
+  mkdirSync(volume, { recursive: true });
+  const script = path.join(volume, "app.mjs");
+  if (!existsSync(script)) symlinkSync(path.join(project, "app.mjs"), script);
+  return volume;
+}
+
+/** Uploads a text, and returns its signed link. */
+export async function upload(url: string, body: string): Promise<string> {
+  const response = await fetch(url, { method: "PUT", body });
+  expect(response.status).toBe(200);
+  return (await response.text()).trim();
 }
 
 /**

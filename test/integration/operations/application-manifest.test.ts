@@ -1,4 +1,5 @@
-import { mkdirSync, writeFileSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { matchesGlob } from "node:path";
 import { expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
@@ -10,6 +11,8 @@ import {
   readExample,
   startHaproxy,
   startMember,
+  upload,
+  workOnVolume,
 } from "../../harness/runbooks/example-application.js";
 import { until } from "../../harness/until.js";
 import { expectHealthy } from "../../harness/verdicts.js";
@@ -59,7 +62,7 @@ it("the image keeps the file outside the data directory, and contains no databas
   const patterns = readExample("Dockerfile.dockerignore").match(/^[^#\n].*/gm);
   const isIgnored = (file: string) => patterns.some((one) => matchesGlob(file, one));
   const data =
-    "app.db db/app.db db/app.db-wal prisma/dev.sqlite a.sqlite3 db/a.db.original db/a.db.nornic backup";
+    "app.db db/app.db db/app.db-wal prisma/dev.sqlite a.sqlite3 db/a.db.original db/a.db.nornic backup uploads";
   expect(data.split(" ").filter((file) => !isIgnored(file))).toEqual([]);
   expect(["app.mjs", "src/users.db.ts", "src/backup"].filter(isIgnored)).toEqual([]);
 });
@@ -71,6 +74,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
   const cwd = exampleProject();
   writeFileSync(`${cwd}/secret`, "the secret of this application");
   writeFileSync(`${cwd}/tokens`, "admin ops token-of-the-operator");
+  writeFileSync(`${cwd}/backup.key`, randomBytes(32).toString("base64"));
   const declared = container.ports.map(({ containerPort }) => containerPort);
   const [proxyPort, ...free] = await freePorts(1 + PODS.length * declared.length);
   const portOf = (pod: string, port: unknown) =>
@@ -83,6 +87,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
     const given = {
       ...Object.fromEntries(Object.entries(shipped).filter(([name]) => !name.includes("_S3_"))),
       NORNICDB_BACKUP_URL: `file://${cwd}/backup`,
+      NORNICDB_FILES: shipped.NORNICDB_FILES.replace("/data/", ""),
     };
     const addresses = new RegExp(`(?:0.0.0.0|([\\w-]+).${spec.serviceName}):(\\d+)`, "g");
     const text = JSON.stringify({ ...given, PORT: `${portOf(pod, given.PORT)}` })
@@ -90,10 +95,9 @@ it("the manifest's members serve the example behind its proxy, through a rollout
       .replaceAll('"/data', `"${cwd}/${pod}`)
       .replaceAll('"/secrets', `"${cwd}`);
     const env = JSON.parse(text);
-    // The volume.
-    mkdirSync(`${cwd}/${pod}`, { recursive: true });
+    const volume = workOnVolume(cwd, `${cwd}/${pod}`);
     const command = JSON.parse(DOCKERFILE.split("\nCMD ")[1]);
-    return { ...startMember(cwd, command, env, urlOf(pod, "admin")), env };
+    return { ...startMember(volume, command, env, urlOf(pod, "admin")), env };
   };
   const passes = async (pod: string, { httpGet }) =>
     (await fetch(urlOf(pod, httpGet.port) + httpGet.path)).ok;
@@ -109,6 +113,8 @@ it("the manifest's members serve the example behind its proxy, through a rollout
   startHaproxy(cwd, local);
   const members = PODS.map(start);
   for (const { env } of members) expect(await run(["wait"], env)).toMatchObject({ exit: 0 });
+  await until("the proxy has a member", async () => (await fetch(proxy)).ok);
+  const link = await upload(proxy, "A poster");
   for (const [at, pod] of PODS.entries()) {
     expect(await members[at].kill("SIGTERM")).toMatchObject({ code: 0 });
     members[at] = start(pod);
@@ -118,6 +124,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
     await until("the proxy has a member", async () => (await fetch(proxy)).ok);
     const sale = await fetch(`${proxy}/${pod}`, { method: "POST", body: "Ada" });
     expect(await sale.json()).toEqual({ sold: at + 1 });
+    expect(await (await fetch(proxy + link)).text()).toBe("A poster");
   }
   const urls = PODS.map((pod) => urlOf(pod, "admin"));
   const NORNICDB_TOKEN = "token-of-the-operator";
