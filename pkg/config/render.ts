@@ -76,7 +76,7 @@ function renderTable(names: readonly SettingName[]): string {
     const setting = settingOf(name);
     const shown = setting.defaultNote ?? (setting.default === "" ? "(none)" : setting.default);
     const flag = setting.flag ? `<br>\`--${setting.flag}\`` : "";
-    const modes = setting.modes ? ` *(${setting.modes.join(", ")})*` : "";
+    const modes = setting.modes ? ` *(${modesOf(setting.modes)})*` : "";
     const cell = [
       `\`${environmentName(name)}\`${flag}`,
       `\`${name}\``,
@@ -90,13 +90,23 @@ function renderTable(names: readonly SettingName[]): string {
   return [...head, ...rows].join("\n");
 }
 
+function modesOf(modes: readonly string[]): string {
+  const isReplicated = MODES.every((mode) => modes.includes(mode) === (mode !== "standalone"));
+  return isReplicated ? "replicated" : modes.join(", ");
+}
+
 /** Omits what the page states once, under "Value syntax". */
 function withoutSyntax(allowed: string): string {
   return allowed
-    .replace(/^a duration \(.*?\) from |^an integer from |^one of /, "")
-    .replace(/^a path that does not start .*/, "path")
+    .replace(/^a duration \(.*?\) (or \w+ )?from |^an integer from |^one of /, "")
     .replace(/^true, false, 1, .*/, "boolean")
-    .replace(/ \(IPv6 in brackets\)|IPv6 in brackets, |comma-separated /g, "");
+    .replace(/ \(IPv6 in brackets\)|IPv6 in brackets, |comma-separated /g, "")
+    .replace("a list of up to 64 items, each", "list:")
+    .replace(/(a )?path that does not start .*/, "path")
+    .replace(/ \(port [01] to 65535\)/, "")
+    .replace("1 to 128 letters, digits, dots, dashes or underscores", "name")
+    .replace("a string of 1 to 4096 characters without control characters", "string")
+    .replace("a string of 1 to 4096 characters", "text");
 }
 
 type Schema = { [key: string]: unknown; properties?: Record<string, Schema> };
