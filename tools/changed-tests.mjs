@@ -45,7 +45,7 @@ const SHARED = [
  * @type {[prefix: string, filters: string[]][]}
  */
 export const AREAS = [
-  ["README.md", [LINKS, ...PACKAGE]],
+  ["README.md", [LINKS, "benchmark-docs", ...PACKAGE]],
   ["docs/", MANUAL],
   ["examples/", [...MANUAL, ...PACKAGE]],
   ["schema/", ["pkg/config/"]],

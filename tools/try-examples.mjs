@@ -1,4 +1,4 @@
-// Runs the commands of examples/README.md and of the README's failover against an installation.
+// Runs the commands of examples/README.md and of the README's trials against an installation.
 //
 // In a section, the last `sh` block must print the `text` block, in which `…` matches anything. An
 // earlier `sh` block is a server, which runs until then. Only the ports are changed, and
@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,7 +15,7 @@ import { freePorts } from "../dist/lib/own-launcher.js";
 import { link } from "./try-programs.mjs";
 
 const PACKAGE = "node_modules/nornic-replication";
-const PORTS = [8080, 7474, 7475, 7476, 7687, 7697, 7688, 7689, 7690];
+const PORTS = [8080, 8081, 7474, 7475, 7476, 7687, 7697, 7688, 7689, 7690];
 const LAUNCHER = "nornic-replication cluster";
 /** What a server prints when it is ready, if it opens its ports before that. */
 const READY_LINES = [
@@ -110,15 +110,22 @@ async function trySection(root, markdown, prelude, inFolder) {
   await withServer(prepare(withExplicitPorts(server)), ports, inFolder, runClient);
 }
 
+const sectionsOf = (file) => readFileSync(file, "utf8").split(/^## /m);
+
+/** Runs the trials in order in one empty directory, as a reader does. */
+export async function tryTrials(root, { cwd: installation, env }) {
+  const cwd = mkdtempSync(path.join(installation, "trials-"));
+  symlinkSync(path.join(installation, "node_modules"), path.join(cwd, "node_modules"), "junction");
+  const sections = sectionsOf(path.join(cwd, PACKAGE, "README.md"));
+  const trials = sections.filter((section) => section.startsWith("Try "));
+  assert.equal(trials.length, 3, "the title of each trial must begin with Try");
+  for (const trial of trials) await trySection(root, trial, "", { cwd, env });
+}
+
 /** @param root - the checkout @param inFolder - the `cwd` and `env` of the installation */
 export async function tryExamples(root, inFolder) {
   const installed = (file) => path.join(inFolder.cwd, PACKAGE, file);
-  const sectionsOf = (page) => readFileSync(installed(page), "utf8").split(/^## /m);
-
-  const failover = sectionsOf("README.md").find((text) => text.startsWith("Try a failover"));
-  await trySection(root, failover, "", inFolder);
-
-  const [introduction, ...sections] = sectionsOf("examples/README.md");
+  const [introduction, ...sections] = sectionsOf(installed("examples/README.md"));
   // The deployment guide describes deploy/, and its test runs the programs there.
   const programs = readdirSync(installed("examples"), { recursive: true })
     .filter((file) => /\.(ts|mjs)$/.test(file) && !file.startsWith("deploy"))

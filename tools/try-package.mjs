@@ -23,7 +23,7 @@ import { parseArgs } from "node:util";
 import { environmentOf, RUNNING, versionsIn } from "./node-versions.mjs";
 import { run, toolScript } from "./programs.mjs";
 import { tryConsole } from "./try-console.mjs";
-import { tryExamples } from "./try-examples.mjs";
+import { tryExamples, tryTrials } from "./try-examples.mjs";
 import { MODES, tryFrontEnd } from "./try-front-end.mjs";
 import { tryPrograms, tryTypes } from "./try-programs.mjs";
 import { tryReadme, tryReadmeOnThreeNodes } from "./try-readme.mjs";
@@ -197,6 +197,7 @@ async function tryInstalled(root, modes, inFolder) {
   await tryReadmeOnThreeNodes(root, nornicd, inFolder);
   await tryPrograms(root, inFolder);
   await tryServer(["npx", "--no-install", "nornicd"], root, inFolder);
+  await tryTrials(root, inFolder);
   await tryExamples(root, inFolder);
 }
 
