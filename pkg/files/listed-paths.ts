@@ -73,6 +73,8 @@ export class ListedPaths {
     const names = file.slice(path.dirname(root?.absolute ?? file).length).split(path.sep);
     return (
       names.some((name) => name === "node_modules" || name.startsWith(OWN_PREFIX)) ||
+      // A listed path may be a mount point, where only root can read this directory.
+      (root !== undefined && isInside(file, path.join(root.absolute, "lost+found"))) ||
       (file.startsWith(database) && DATABASE_SUFFIX.test(file.slice(database.length))) ||
       this.#ownPaths.some((own) => isInside(file, own)) ||
       this.#isInNodeDirectory(file)

@@ -154,7 +154,7 @@ describe("before a commit", () => {
 
   it("leaves out the database, the node's files, node_modules and local patterns", async () => {
     const names =
-      "app.db app.db-wal app.db.original secret node_modules/a logs/a b.log app.db.json";
+      "app.db app.db-wal app.db.original secret node_modules/a lost+found/a logs/a b.log app.db.json";
     const files = Object.fromEntries(names.split(" ").map((name) => [`data/${name}`, "x"]));
     const { leader } = await pair(files, {
       local: ["data/logs", "*.log"],
