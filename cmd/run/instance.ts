@@ -75,11 +75,11 @@ export class CommandInstance implements Instance {
     return { listener, checkFailure, ...this.#eventLoop(), defect: defect() };
   }
 
-  async settle(): Promise<void> {
+  async settle(onProgress: () => void): Promise<void> {
     this.#judgeFiles(true, true);
     this.unreplicatedWrites = undefined;
-    await this.fence();
-    await this.#deps.files.settle();
+    const fenced = this.fence();
+    await this.#deps.files.settle(onProgress).finally(() => fenced);
   }
 
   /** A process manager starts the server in a session of its own, but passes the variables on. */

@@ -136,7 +136,9 @@ export class FileService {
    * Follows an instance, and publishes what it has left.
    * @throws Error if that fails although this member still leads
    */
-  async settle(): Promise<void> {
+  async settle(onProgress: () => void): Promise<void> {
+    // Each entry has a timeout, and the first failure ends the wait.
+    const cancelProgress = repeatInBackground(FILE_LIMITS.tickMs, onProgress);
     try {
       if (this.#state.name !== "publishing" || this.#isDeposed) return;
       this.#failure = deferred();
@@ -144,6 +146,7 @@ export class FileService {
     } catch (error) {
       if (!this.#isDeposed) throw new Error(`its last files were not logged: ${messageOf(error)}`);
     } finally {
+      cancelProgress();
       this.#failure = undefined;
       this.#hasInstance = false;
     }

@@ -14,8 +14,9 @@ export interface Instance {
   /**
    * Called after `gone`. Fences it, and ends when none of its writes is in flight, also if it rejects.
    * A rejection refuses a planned move.
+   * @param onProgress - prolongs the wait of a planned stop or move
    */
-  settle(): Promise<void>;
+  settle(onProgress: () => void): Promise<void>;
 }
 
 /** Starts the instances of one member. `term` restricts their writes to its leadership in that term. */

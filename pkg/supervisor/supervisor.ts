@@ -202,7 +202,10 @@ export class Supervisor {
         this.#current().fence();
         break;
       case "settle":
-        this.#finish("settled", this.#current().settle());
+        this.#finish(
+          "settled",
+          this.#current().settle(() => this.#input({ kind: "progressed" })),
+        );
         break;
       case "failed": {
         const text = `The application's command ${effect.text}, and restarts in ${effect.restartMs / 1_000} s`;

@@ -129,6 +129,8 @@ export type SupervisorInput =
   | { readonly kind: "imported" }
   | { readonly kind: "surveyed"; readonly survey: Survey }
   | { readonly kind: "observed"; readonly observation: Observation }
+  /** `settle` is still sending files, for which a stop or a move waits. */
+  | { readonly kind: "progressed" }
   /** The end of `prepare` or `settle`. Even after a failure, no write of the instance is in flight. */
   | { readonly kind: "prepared" | "settled"; readonly failure?: string | undefined }
   /** A member is about to transfer this node's leadership, or has not managed to. */

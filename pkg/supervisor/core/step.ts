@@ -62,6 +62,10 @@ function handle(step: SupervisorStep, input: SupervisorInput): void {
       state.phase = { name: "settling", untilMs: nowMs + options.limits.settleWaitMs };
       step.effects.push({ kind: "settle" });
       break;
+    case "progressed":
+      if (state.phase.name === "settling" && state.phase.untilMs !== undefined)
+        state.phase = { name: "settling", untilMs: nowMs + options.limits.settleWaitMs };
+      break;
     case "settled":
       invariant(state.phase.name === "settling", "only an ended instance settles");
       state.phase = { name: "idle" };

@@ -116,6 +116,17 @@ it("restores the files after the loss of the disk, and to an earlier position", 
   );
 });
 
+it("a stop waits for a large file that takes longer than the writes of an instance", async () => {
+  const machine = new Machine({ NORNICDB_FILES: "large" });
+  const script = `${IDLE} process.on("SIGTERM", () => {
+    fs.writeFileSync("large", require("crypto").randomBytes(150e6)); process.exit(); }); ${STAY}`;
+  await machine.run(["node", "-e", script]).prints("running");
+  expect(await machine.current.signal("SIGTERM")).toBe(0);
+  rmSync(machine.at("large"));
+  expect(await machine.run(["node", "-e", IDLE]).exited).toBe(0);
+  expect(statSync(machine.at("large")).size).toBe(150e6);
+});
+
 it("names the files that a failover would lose, with the setting that covers them", async () => {
   const files = {
     "public/index.html": "",

@@ -86,8 +86,8 @@ export class ApplicationFiles {
   }
 
   /** See `FileService.settle`. */
-  async settle(): Promise<void> {
-    await Promise.all([this.service?.settle(), this.#unlisted.onInstanceEnded()]);
+  async settle(onProgress: () => void): Promise<void> {
+    await Promise.all([this.service?.settle(onProgress), this.#unlisted.onInstanceEnded()]);
   }
 
   /** Looks for unlisted files now, on every member. */
