@@ -75,6 +75,15 @@ const EXTERNAL = [
   "./s3-sdk.js",
 ];
 
+/** Only the reactive sessions of neo4j-driver call rxjs, and the Cypher shell opens none. */
+const WITHOUT_RXJS = {
+  name: "without-rxjs",
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^rxjs(\/|$)/ }, () => ({ path: "rxjs", namespace: "omitted" }));
+    onLoad({ filter: /.*/, namespace: "omitted" }, () => ({ contents: "module.exports = {};" }));
+  },
+};
+
 /**
  * Bundled CommonJS packages need `require` for Node's modules. An application's CommonJS bundle has
  * no `import.meta`.
@@ -102,7 +111,7 @@ export async function bundle(root) {
         platform: "node",
         target: "node20.19",
         external: EXTERNAL,
-        plugins: [loadOnDemand(ON_DEMAND)],
+        plugins: [loadOnDemand(ON_DEMAND), WITHOUT_RXJS],
         banner: { js: BANNER },
         sourcemap: true,
         sourcesContent: false,
