@@ -13,8 +13,8 @@ import { FILE_LIMITS } from "./limits.js";
 import { type FileSettings, isInside, ListedPaths } from "./listed-paths.js";
 import { SIDE_FILES } from "./read-disk.js";
 
-/** Version control, and the system's directories below a working directory of `/`. */
-const SKIPPED = /\/\.git$|^\/(proc|sys|dev|run|tmp)$/;
+/** Version control, caches, and the system's directories below a working directory of `/`. */
+const SKIPPED = /\/\.(git|cache)$|^\/(proc|sys|dev|run|tmp)$/;
 
 interface Finding {
   readonly file: string;

@@ -133,7 +133,8 @@ it("names the files that a failover would lose, with the setting that covers the
     "app.cjs": `const fs = require("fs");
       require("better-sqlite3")("state/app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");
       fs.mkdirSync("public/uploads/2027", { recursive: true });
-      for (const name of ["state/key", "public/uploads/2027/a.png", "debug.log"])
+      fs.mkdirSync(".cache", { recursive: true });
+      for (const name of ["state/key", "public/uploads/2027/a.png", "debug.log", ".cache/a"])
         if (!fs.existsSync(name)) fs.writeFileSync(name, "x");
       ${STAY}`,
     "state/.keep": "",
