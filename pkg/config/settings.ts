@@ -772,6 +772,7 @@ type LaterSetting =
   | "files"
   | "local_files"
   | "sqlite_local_files"
+  | "cluster.node_from_peers"
   | "cluster.primary_region"
   | "cluster.release_id"
   | "cluster.max_staleness";
