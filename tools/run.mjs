@@ -92,6 +92,7 @@ async function build() {
     ...BUILT.map((folder) => newestMs(at(folder))),
     ...["bundle", "common-js", "load-on-demand"].map((name) => modifiedMs(at(`tools/${name}.mjs`))),
     modifiedMs(at("package-lock.json")),
+    modifiedMs(at("test/support/sqlite/driver-bundle.ts")),
   ];
   if (modifiedMs(at("dist/.built")) > Math.max(...sources)) return;
   process.stderr.write("Building …\n");

@@ -7,6 +7,7 @@ import { checkDefinition } from "../../../pkg/sqlite/api/definition.js";
 import { betterSqlite3Module } from "../../../pkg/sqlite/drivers/better-sqlite3/module.js";
 import { sqlite3Module } from "../../../pkg/sqlite/drivers/sqlite3/module.js";
 import { loadSettings } from "../../../pkg/wiring/settings/load-settings.js";
+import { fileSettings } from "../../../pkg/wiring/sqlite/file-settings.js";
 import { startDriverNode } from "../../../pkg/wiring/sqlite/thread/start-driver-node.js";
 
 /** @param realSqlite3 - the directory of that package */
@@ -16,11 +17,13 @@ export function startDrivers(
   isReplicated: (file: string) => boolean,
   realSqlite3: string,
 ) {
-  const { config, origins } = loadSettings({ env });
+  const loaded = loadSettings({ env });
+  const { config, origins } = loaded;
   const sharesBarriers = origins.get("cluster.read_consistency")?.source === "default";
   const settings = {
     config,
     definition: checkDefinition({}),
+    files: fileSettings(loaded, config, ""),
     logger,
     sharesBarriers,
     warnings: [],
