@@ -200,6 +200,8 @@ export class RegionsCluster extends LocalCluster {
     const { edges } = (await this.request(id, "/counts?consistency=ONE")).body;
     // An entity's conflicts are listed in the order in which its properties reached the region.
     const conflicts = (await this.conflicts(id)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    // Releases up to 0.8.0 do not describe the entity, which the route derives from the graph.
+    if (this.programs.size > 0) for (const conflict of conflicts) delete conflict.entity;
     return JSON.stringify({ nodes, edges, conflicts });
   }
 
