@@ -125,8 +125,8 @@ describe("a Raft member with a foreign history", () => {
     expect((await nodes.remote("n3", "status")).out).toMatch(/set aside +1 item/);
     const [item] = await nodes.items("n3");
     expect(await namesIn(item?.paths[0])).toEqual(["old"]);
-    for (const wrong of ["..", "graph.db", ""])
-      expect((await nodes.local("n3", "set-aside", "discard", item!.name, wrong)).exit).toBe(1);
+    for (const [wrong, exit] of Object.entries({ "..": 1, "graph.db": 1, "": 64 }))
+      expect((await nodes.local("n3", "set-aside", "discard", item!.name, wrong)).exit).toBe(exit);
     expect((await nodes.local("n3", "set-aside", "discard", item!.name)).exit).toBe(0);
     expect(await nodes.items("n3")).toEqual([]);
   });
