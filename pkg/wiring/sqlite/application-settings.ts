@@ -61,8 +61,9 @@ export function applicationSettings(
 export function clientEnvironment({
   config,
   definition,
-}: Pick<ApplicationSettings, "config" | "definition">): Record<string, string> {
-  return clientVariables({ dataDir: config.dataDir, file: definition.from ?? "" });
+  files,
+}: Pick<ApplicationSettings, "config" | "definition" | "files">): Record<string, string> {
+  return clientVariables({ dataDir: config.dataDir, file: definition.from ?? "" }, files);
 }
 
 /** Makes the directories absolute. A node warns of `sqliteFile` and `files`, which only this module uses. */

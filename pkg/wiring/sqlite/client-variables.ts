@@ -7,8 +7,15 @@ export interface NodeLocation {
   readonly file: string;
 }
 
-export function clientVariables({ dataDir, file }: NodeLocation): Record<string, string> {
-  return { NORNIC_NODE_DIR: dataDir, NORNIC_NODE_FILE: file };
+/** Set if the node replicates files, wherever that setting comes from. */
+export const FILES_VARIABLE = "NORNIC_NODE_HAS_FILES";
+
+export function clientVariables(
+  { dataDir, file }: NodeLocation,
+  files: { readonly listed: readonly string[] } | undefined,
+): Record<string, string> {
+  const variables = { NORNIC_NODE_DIR: dataDir, NORNIC_NODE_FILE: file };
+  return files?.listed.length ? { ...variables, [FILES_VARIABLE]: "1" } : variables;
 }
 
 /** @returns undefined unless this process runs under `run` */

@@ -116,6 +116,20 @@ it("restores the files after the loss of the disk, and to an earlier position", 
   );
 });
 
+it("FS-4 a commit in the finish listener of a stream waits for its file", async () => {
+  const machine = new Machine({ NORNICDB_FILES: "data" }, { "data/key": "" });
+  const upload = `${IDLE} fs.createWriteStream("data/upload").end("whole", () => {
+    db.exec("INSERT INTO t VALUES ('upload')");
+    for (const pid of [process.ppid, process.pid]) process.kill(pid, "SIGKILL");
+  })`;
+  await machine.run(["node", "-e", upload]).exited;
+  rmSync(machine.at("data/upload"));
+  const read = `${IDLE} console.log("row", db.prepare("SELECT v FROM t").pluck().get())`;
+  const program = machine.run(["node", "-e", read]);
+  expect([await program.exited, program.printed("row")]).toEqual([0, ["upload"]]);
+  expect(textOf(machine, "data/upload")).toBe("whole");
+});
+
 it("a stop waits for a large file that takes longer than the writes of an instance", async () => {
   const machine = new Machine({ NORNICDB_FILES: "large" });
   const script = `${IDLE} process.on("SIGTERM", () => {

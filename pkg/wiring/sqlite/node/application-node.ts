@@ -26,7 +26,9 @@ import { openInThisThread } from "./open-in-this-thread.js";
 import { preloadedApplication } from "./preloaded-application.js";
 import { standbyBarrier } from "./standby-reads.js";
 
-type NodeSettings = Omit<ApplicationSettings, "files">;
+/** Only `run` replicates files. */
+type NodeSettings = Omit<ApplicationSettings, "files"> &
+  Partial<Pick<ApplicationSettings, "files">>;
 
 export interface HostOptions {
   /** The node belongs to `run`: it needs its socket, and no client replaces it. */
@@ -99,7 +101,7 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   const service = new DriverService({ ...deps, ...readsOf(deps), status, pipes });
   const clients: LocalClients = new LocalClients({
     ...node.connectionDeps,
-    env: clientVariables(location),
+    env: clientVariables(location, deps.files),
     serverDeps: (isInProcess) => service.serverDeps(isInProcess),
   });
   if (!isSupervised)
