@@ -115,6 +115,21 @@ export class Changes {
     else queue.addUrgent(key, isDeep, nowMs, cause);
   }
 
+  /** The postponed paths with the modification time of a deleted database, or also the size of a deleted file. */
+  newNamesOf(deleted: readonly Place[]): string[] {
+    const { queue, record } = this.#deps;
+    const marks = new Set<string>();
+    for (const { kind, mtimeMs, size } of deleted.flatMap((at) => record.get(at)?.content ?? []))
+      marks.add(kind === "database" ? `${mtimeMs}` : `${mtimeMs} ${size}`);
+    if (marks.size === 0) return [];
+    return [...queue.postponed].flatMap(([key, { reason }]) => {
+      const at = reason === "recheck" ? undefined : this.placeOf(key);
+      const stats = at && statIfReadable(at);
+      const time = `${stats && Math.round(stats.mtimeMs)}`;
+      return marks.has(time) || marks.has(`${time} ${stats?.size}`) ? key : [];
+    });
+  }
+
   /** Watches the directories in and below a path, and calls `onDiffers` for each path that may differ. */
   async scan(top: Place, pause: Pause, onDiffers: (key: string) => void): Promise<void> {
     const { replica, record, reconciler, faults } = this.#deps;
@@ -169,6 +184,15 @@ export class Changes {
     const names = readdirSync(at.file);
     for (const name of names) removeIfAbandoned(at.file, name);
     return names.map(below);
+  }
+}
+
+/** The comparison of the path reports an error. */
+export function statIfReadable({ file }: Place): Stats | undefined {
+  try {
+    return statOf(file);
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,13 +1,13 @@
 /** Keeps one member's listed paths and the log in agreement. It runs in a thread of its own. */
 
-import { mkdirSync, rmSync, type Stats } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { messageOf } from "../base/message-of.js";
 import { replicatedFilesDirectory, setAsideFilesDirectory } from "../data-dir/layout.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Cancel } from "../runtime/index.js";
 import { nextTurn, repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";
-import { Changes, keyOf } from "./changes.js";
+import { Changes, keyOf, statIfReadable } from "./changes.js";
 import type { Phase } from "./core/view.js";
 import { FILE_LIMITS } from "./limits.js";
 import { ListedPaths } from "./listed-paths.js";
@@ -405,8 +405,7 @@ export class FileMember {
       // Scans come first, so that the order of `#inOrder` holds for all paths that they find.
       const scans = this.#queue.takeScans();
       for (const one of scans) await this.#scan(stay, one, pause);
-      const countMax = stay.phase === "running" ? FILE_LIMITS.entryChangesMax : Infinity;
-      const taken = scans.length > 0 ? [] : this.#queue.take(countMax);
+      const taken = scans.length > 0 ? [] : this.#queue.take();
       for (const [one, at] of await this.#inOrder(stay, taken))
         await this.#reconcile(stay, at, one, { publisher, pause });
       await publisher.flush();
@@ -435,7 +434,14 @@ export class FileMember {
       const exists = isRunning ? statIfReadable(at) : files.get(at)?.content;
       (exists ? present : gone).push([one, at]);
     }
-    return isRunning ? [...present, ...gone.reverse()] : [...gone.reverse(), ...present];
+    if (!isRunning) return [...gone.reverse(), ...present];
+    // The new name of a large file or a database is postponed, and would follow the deletion.
+    for (const key of this.#changes.newNamesOf(gone.map(([, at]) => at))) {
+      const at = this.#activePlace(stay, key);
+      const sinceMs = systemClock.monotonicMs();
+      if (at && this.#queue.postponed.delete(key)) present.push([unawaited(key, sinceMs), at]);
+    }
+    return [...present, ...gone.reverse()];
   }
 
   async #runPostponed(stay: Stay, pause: Pause): Promise<void> {
@@ -447,7 +453,7 @@ export class FileMember {
       if (!this.#queue.postponed.delete(key)) continue;
       const at = this.#activePlace(stay, key);
       if (at === undefined) continue;
-      const one = { key, sinceMs, sequence: Infinity, attempts: ATTEMPTS_MAX, isDeep: false };
+      const one = unawaited(key, sinceMs);
       this.#background = reason === "recheck" ? undefined : one;
       // A file that is closed during its transfer is urgent from then on.
       if (reason === "open" && !this.#reconciler.isRecorded(at, statIfReadable(at)))
@@ -514,13 +520,9 @@ export class FileMember {
 
 const stateOf = ({ name }: Root): string => `root ${name}`;
 
-/** The comparison of the path reports an error. */
-function statIfReadable({ file }: Place): Stats | undefined {
-  try {
-    return statOf(file);
-  } catch {
-    return undefined;
-  }
+/** A postponed path. It is postponed again if it changes meanwhile. */
+function unawaited(key: string, sinceMs: number): Urgent {
+  return { key, sinceMs, sequence: Infinity, attempts: ATTEMPTS_MAX, isDeep: false };
 }
 
 function notLogged(cause: string): ReplicationError {

@@ -22,6 +22,10 @@ export const SIDE_FILES = ["-wal", "-shm", "-journal"] as const;
 const SQLITE_HEADER = "SQLite format 3\0";
 const BACKUP_STEP_PAGES = 256;
 
+/** The inodes of the databases that are being copied. To close any descriptor of one releases the copy's lock. */
+const locked = new Set<string>();
+const inodeOf = ({ dev, ino }: Stats): string => `${dev} ${ino}`;
+
 /** Lets other work run during a long read. It throws if the read is no longer wanted. */
 export type Pause = () => Promise<void>;
 
@@ -67,6 +71,7 @@ export function stampOf(file: string, stats: Stats | undefined, isDatabase: bool
 }
 
 export function isDatabase(file: string, stats: Stats | undefined): boolean {
+  if (stats !== undefined && locked.has(inodeOf(stats))) return true;
   if (!stats?.isFile() || stats.size < 512 || stats.size % 512 !== 0) return false;
   try {
     return readAt(file, 0, SQLITE_HEADER.length).toString("latin1") === SQLITE_HEADER;
@@ -151,7 +156,8 @@ export async function readContent(
     const raw = isWhole && candidates.length > 0 && (await hashChunks(file, size, pause));
     if (raw && candidates.some((one) => one?.data === raw))
       return found({ kind: "database", ...attributes, size, data: raw });
-    if (await copyDatabase(file, copy, pause)) {
+    locked.add(inodeOf(stats));
+    if (await copyDatabase(file, copy, pause).finally(() => locked.delete(inodeOf(stats)))) {
       const copied = lstatSync(copy).size;
       const data = await hashChunks(copy, copied, pause);
       return found({ kind: "database", ...attributes, size: copied, data }, copy);
@@ -180,6 +186,8 @@ async function copyDatabase(file: string, copy: string, pause: Pause): Promise<b
       const copied = source.backup(copy, { progress: () => BACKUP_STEP_PAGES });
       const finish = (): void => {
         isCopying = false;
+        // The application's writers wait for this lock, and a pause can be long.
+        source.close();
       };
       copied.then(finish, finish);
       while (isCopying) await pause();

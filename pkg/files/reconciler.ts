@@ -1,6 +1,6 @@
 /** Compares one path with the log and the record, and performs the steps that the core plans. */
 
-import { rmSync, type Stats } from "node:fs";
+import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
 import { freeBytes } from "../runtime/node/volume.js";
 import type { LoggedFile, LoggedFiles } from "../sqlite/file/file-tables.js";
@@ -17,6 +17,7 @@ import {
   isDatabase,
   type Pause,
   readContent,
+  SIDE_FILES,
   type Stamp,
   stampOf,
   statOf,
@@ -247,15 +248,19 @@ export class Reconciler {
     { stats, found, stamp }: Local,
     content: FileContent | undefined,
     steps: readonly Step[],
-    { pause }: Attempt,
+    { pause, phase }: Attempt,
   ): Promise<Stamp> {
     const { file } = at;
     const before = found?.content;
+    // At a start, its replicated files have been removed, so what it still has is local.
+    const isInTheWay = (): boolean =>
+      phase === "starting" && content?.kind !== "directory" && readdirSync(file).length > 0;
     const beforeReplace = (): void => {
       const now = isReachable(at.listed.absolute, at.path) ? statOf(file) : undefined;
       if (stampOf(file, now, before?.kind === "database").text !== stamp.text)
         throw new ChangedMeanwhile();
-      if (steps.includes("set aside") && !stats?.isDirectory()) this.#setAside(at, stats);
+      if (stats?.isDirectory() ? content && isInTheWay() : steps.includes("set aside"))
+        this.#setAside(at, stats);
     };
     if (content === undefined) {
       beforeReplace();
@@ -301,7 +306,10 @@ function mustWait({ stamp }: Local, { phase, isForced }: Attempt): boolean {
   return phase === "idle" && stamp.isRacy && !isForced;
 }
 
-/** A crash or a union can leave a path below a file in the log. No disk can have both. */
+/**
+ * A crash or a union can leave a path below a file in the log. No disk can have both. A WAL file that
+ * has outlived its database is logged as a plain file, and must not appear beside a new one.
+ */
 export function visibleFile(files: LoggedFiles, at: FilePath): LoggedFile | undefined {
   const logged = files.get(at);
   const names = logged?.content === undefined || at.path === "" ? [] : at.path.split("/");
@@ -309,7 +317,10 @@ export function visibleFile(files: LoggedFiles, at: FilePath): LoggedFile | unde
     const parent = files.get({ root: at.root, path: names.slice(0, count).join("/") })?.content;
     return parent !== undefined && parent.kind !== "directory";
   });
-  return logged && isHidden ? { ...logged, content: undefined } : logged;
+  const suffix = SIDE_FILES.find((one) => at.path.endsWith(one));
+  const main = suffix && files.get({ root: at.root, path: at.path.slice(0, -suffix.length) });
+  const isSideFile = main ? main.content?.kind === "database" : false;
+  return logged && (isHidden || isSideFile) ? { ...logged, content: undefined } : logged;
 }
 
 function versionOf({ source, index, content }: LoggedFile | RecordedFile): Version {

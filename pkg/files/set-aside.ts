@@ -140,6 +140,13 @@ function moveFile(file: string, target: string): void {
     renameSync(file, target);
   } catch (error) {
     if (codeOf(error) !== "EXDEV") throw error;
+    if (statOf(file)?.isDirectory()) {
+      mkdirSync(target);
+      for (const name of readdirSync(file))
+        moveFile(path.join(file, name), path.join(target, name));
+      rmdirSync(file);
+      return;
+    }
     try {
       cpSync(file, target, { preserveTimestamps: true, verbatimSymlinks: true });
       if (statOf(target)?.isFile()) syncFileNow(target);

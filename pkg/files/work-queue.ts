@@ -52,19 +52,18 @@ export class WorkQueue {
   }
 
   /** Takes what the first waiter needs, or everything. Call `finish` afterwards. */
-  take(countMax: number, isDeep = false): readonly Urgent[] {
+  take(isDeep = false): readonly Urgent[] {
     const last = this.#waiters[0]?.sequence ?? Infinity;
-    const taken: Urgent[] = [];
-    for (const one of this.#urgent.values()) {
-      if (one.sequence <= last && one.isDeep === isDeep && taken.push(one) === countMax) break;
-    }
+    const taken = [...this.#urgent.values()].filter(
+      (one) => one.sequence <= last && one.isDeep === isDeep,
+    );
     for (const { key } of taken) this.#urgent.delete(key);
     this.#running = taken;
     return taken;
   }
 
   takeScans(): readonly Urgent[] {
-    return this.take(Infinity, true);
+    return this.take(true);
   }
 
   finish(): void {

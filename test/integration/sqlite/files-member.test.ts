@@ -1,8 +1,11 @@
+import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { databaseOf, readContent } from "../../../pkg/files/read-disk.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -137,6 +140,23 @@ describe("before a commit", () => {
     fs.renameSync(leader.at("data/a"), leader.at("data/b"));
     await leader.commit();
     expect(log.sentBytes).toBe(2.25 * MIB);
+    expect((await follower.follow()).tree()).toEqual(leader.tree());
+  });
+
+  it.each([
+    ["a directory with more files than an entry", 12, 10],
+    ["a file that no commit awaits", 1, MIB + 1],
+  ])("a rename of %s never takes it out of the log", async (_, count, size) => {
+    limit({ entryChangesMax: 5, awaitedBytesMax: MIB, deferMs: 60_000 });
+    const files = Array.from({ length: count }, (_, at) => [`data/a/${at}`, randomBytes(size)]);
+    const { log, leader, follower } = await pair(Object.fromEntries(files));
+    await leader.commit();
+    const counts: number[] = [];
+    log.beforeSend = async () => void counts.push((await leader.logged()).length);
+    fs.renameSync(leader.at("data/a"), leader.at("data/b"));
+    await leader.commit();
+    await leader.member.drain();
+    expect([Math.min(...counts), log.sentBytes]).toEqual([count, count * size]);
     expect((await follower.follow()).tree()).toEqual(leader.tree());
   });
 
@@ -303,6 +323,17 @@ describe("no file is lost", () => {
     expect((await blocked.lead()).tree("volume")).toEqual({ "volume/uploads/a": "a" });
   });
 
+  it("FS-1 a directory with local files is set aside if a link takes its place", async () => {
+    const { leader, follower } = await pair({ "data/current/a": "a" }, { local: ["*.log"] });
+    follower.write("data/current/old.log", "local");
+    fs.rmSync(leader.at("data/current"), { recursive: true });
+    fs.symlinkSync("elsewhere", leader.at("data/current"));
+    await leader.commit();
+    leader.stop();
+    expect((await follower.lead()).tree()).toEqual({ "data/current": "-> elsewhere" });
+    expect(follower.setAside()).toEqual(["data/current/old.log: local"]);
+  });
+
   it("two members cannot share a directory", async () => {
     const { log, leader } = await pair({ "uploads/a": "a" }, { listed: ["uploads"] });
     const other = new Disk(log, {}, { listed: ["uploads"] });
@@ -334,6 +365,30 @@ describe("no file is lost", () => {
 });
 
 describe("another SQLite database", () => {
+  it("FS-9 no other process can commit in the middle of its copy", async () => {
+    const disk = new Disk(new FileLog(), { "budget.db": "" });
+    const file = disk.at("budget.db");
+    new Database(file).exec("CREATE TABLE t AS SELECT randomblob(8000000) AS v").close();
+    const write = `new (require("better-sqlite3"))(process.argv[1], { timeout: 0 }).exec("DELETE FROM t")`;
+    let errors: string | undefined;
+    const pause = async () => {
+      await nextTurn();
+      if (errors !== undefined) return;
+      // As for the event of the writer's journal.
+      expect(databaseOf(`${file}-journal`)).toBe(file);
+      errors = spawnSync(process.execPath, ["-e", write, file], { encoding: "utf8" }).stderr;
+    };
+    await readContent(file, fs.lstatSync(file), { copy: disk.at("copy"), known: [], pause });
+    expect(errors).toContain("SQLITE_BUSY");
+  });
+
+  it("FS-9 a WAL file that has outlived its database is not written beside a new one", async () => {
+    const { log, leader } = await pair({ "data/cache.db-wal": "orphaned" });
+    new Database(leader.at("data/cache.db")).exec("CREATE TABLE t (v)").close();
+    await leader.member.drain();
+    expect(Object.keys((await new Disk(log).follow()).tree())).toEqual(["data/cache.db"]);
+  });
+
   it.each(["WAL", "DELETE"])("FS-9 in %s mode is copied as one committed state", async (mode) => {
     const { leader, follower } = await pair();
     const budget = new Database(leader.at("data/budget.db"));
