@@ -217,8 +217,9 @@ it("the short release check has every step, and sets only sizes that the chaos t
   expect(names(false)).toEqual(names(true));
   for (const [name, { only: _only, ...sizes }] of Object.entries(SHORT_CHAOS)) {
     const source = readFileSync(path.join(ROOT, `test/chaos/${name}.test.ts`), "utf8");
+    const read = source.match(/(?<=process\.env\.CHAOS_)\w+/g) ?? [];
     expect(
-      Object.keys(sizes).filter((key) => !source.includes(`CHAOS_${key} `)),
+      Object.keys(sizes).filter((key) => !read.includes(key)),
       name,
     ).toEqual([]);
   }
