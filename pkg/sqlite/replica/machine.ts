@@ -1,6 +1,6 @@
 import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { type Deferred, deferred, type Position } from "../../base/index.js";
+import { type Deferred, deferred, NO_POSITION, type Position } from "../../base/index.js";
 import { LOAD_INSTALLED_ACTION } from "../../replication/driver/compactor.js";
 import { STATE_MODIFIED_ACTION } from "../../replication/driver/log-archive.js";
 import {
@@ -98,7 +98,8 @@ export class SqliteMachine implements StateMachine {
     walBytes: () => statSync(`${this.file}-wal`).size,
     reportProgress: () => this.#writer.calls.onProgress?.(),
   });
-  #synced: Position | undefined;
+  /** The position in a file that was just opened may not be synced, so this starts below it. */
+  #synced = NO_POSITION;
   #syncing: Promise<Position> | undefined;
   #replacing: Deferred<void> | undefined;
   #closing: Promise<void> | undefined;
@@ -255,9 +256,7 @@ export class SqliteMachine implements StateMachine {
   durablePosition(): Promise<Position> {
     void this.#walSpace.check();
     const durable = deferred<Position>();
-    const cancel = systemTimers.after(BUSY_WRITER_MS, () => {
-      if (this.#synced !== undefined) durable.resolve(this.#synced);
-    });
+    const cancel = systemTimers.after(BUSY_WRITER_MS, () => durable.resolve(this.#synced));
     this.#syncing ??= this.flush().finally(() => {
       this.#syncing = undefined;
     });
