@@ -135,10 +135,15 @@ export async function checkLedger(machines: readonly Machine[], reader: Machine)
   expect(rows.filter((_, at) => instances[at] < instances[at - 1])).toEqual([]);
 }
 
-/** A zombie counts as ended. Needs Linux. */
+/** Linux sets this flag before it closes the files of a process, and a zombie keeps it. */
+const PF_EXITING = 0x4;
+
+/** A process that the kernel is tearing down counts as ended. Needs Linux. */
 export function isRunning(pid: number): boolean {
   try {
-    return !/\) Z /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
+    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    const flags = Number(stat.slice(stat.lastIndexOf(") ") + 2).split(" ")[6]);
+    return (flags & PF_EXITING) === 0;
   } catch {
     return false;
   }

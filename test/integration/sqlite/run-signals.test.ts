@@ -10,7 +10,7 @@ import { until } from "../../harness/until.js";
 
 /** Prints each signal, and needs some time to stop. Its child dies of any signal. */
 const APP = `require("better-sqlite3")("app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");
-  const child = require("child_process").spawn("sleep", ["600"]);
+  const child = require("child_process").spawn("sleep", ["600"], { stdio: process.argv[2] });
   for (const signal of ["SIGHUP", "SIGUSR2", "SIGTERM", "SIGINT"])
     process.on(signal, () => console.log("got", signal));
   for (const signal of ["SIGTERM", "SIGINT"])
@@ -97,7 +97,8 @@ it("stops when npx is stopped", async () => {
 it("ends the processes of --once when it is killed", async () => {
   const machine = new Machine({}, FILES);
   await machine.run(["sh", "-c", "echo ready; sleep 600"]).prints("ready");
-  const once = machine.once(["sh", "-c", "node app.cjs; exit $?"]);
+  // The processes are killed one by one, so the child must hold the output open too.
+  const once = machine.once(["sh", "-c", "node app.cjs inherit; exit $?"]);
   const pids = await pidsOf(once);
   await once.signal("SIGKILL");
   expect(pids.filter(isRunning)).toEqual([]);
