@@ -20,6 +20,8 @@ const CLIENT = fileURLToPath(new URL("./support/transaction-client.js", import.m
 const DELAY_MS = Number(process.env.BENCH_DELAY_MS ?? 0);
 const SELECTED = new RegExp(process.env.BENCH_CASES ?? "");
 const WARM_UP_ROUNDS = 1;
+const IS_COLD = process.env.BENCH_COLD === "1";
+const COMMITS = { rounds: 16, perRound: 100, warmAfter: 5_000 };
 
 /** Finds the port of the application that a round measures. */
 type Subject = () => Promise<number>;
@@ -114,6 +116,26 @@ async function measure(subjects: Readonly<Record<string, Subject>>): Promise<Fig
   return rows;
 }
 
+/** Times the first inserts of each subject, and as many after V8 has optimized their path. */
+async function measureCommits(subjects: Readonly<Record<string, Subject>>): Promise<Figures[]> {
+  const { rounds, perRound, warmAfter } = COMMITS;
+  const cases = Object.entries(subjects).filter(([name]) => /leader$|^postgres$/.test(name));
+  const insert = async (subject: Subject, count: number): Promise<number> =>
+    request(await subject(), { work: "1 insert", count: String(count) });
+  const phase = async (title: string): Promise<Figures[]> => {
+    const runs = cases.map((): number[] => []);
+    for (let round = 0; round < rounds; round += 1)
+      for (const [at, [, subject]] of cases.entries())
+        runs[at]?.push(await insert(subject, perRound));
+    return cases.map(([name], at) => ({ name: `${title}: ${name}`, ms: median(runs[at] ?? []) }));
+  };
+  const cold = await phase("cold");
+  for (const [, subject] of cases) await insert(subject, warmAfter - rounds * perRound);
+  const rows = [...cold, ...(await phase("warm"))];
+  for (const { name, ms } of rows) process.stdout.write(`${name}: ${Number(ms).toFixed(2)} ms\n`);
+  return rows;
+}
+
 export async function run(): Promise<void> {
   const home = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const primary = await PostgresProcess.start({ isDurable: true });
@@ -128,13 +150,15 @@ export async function run(): Promise<void> {
     process.execPath,
   ];
   try {
-    const rows = await measure({
+    const subjects = {
       ...(await startCluster(home, "preload", preload)),
       ...(await startCluster(home, "run", underRun)),
       ...(await startAlone("plain", path.join(home, "plain.db"))),
       ...(await startAlone("postgres", String(await delayed(primary.port)))),
-    });
-    saveResults(DELAY_MS === 0 ? "transactions" : "transactions-delayed", rows);
+    };
+    const name = DELAY_MS === 0 ? "transactions" : "transactions-delayed";
+    if (IS_COLD) saveResults("commits", await measureCommits(subjects));
+    else saveResults(name, await measure(subjects));
   } finally {
     await Promise.all(children.map((child) => child.kill("SIGTERM") && once(child, "exit")));
     await Promise.all([standby.stop(), primary.stop()]);

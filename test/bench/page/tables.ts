@@ -100,22 +100,67 @@ function sqlite(read: ReadSaved): string {
 }
 
 /** For each rate, the median latency of a standalone node, and what a pair adds to it. */
-function addedLatencies(saved: Saved) {
-  return [200, Number(saved.variables.BENCH_RATE ?? 2_000)].map((rate) => {
-    const ms = (name: string): number => saved.figure(`${name}, ${rate} writes/s`, "p50Ms");
-    const added = (name: string): number => Math.round(100 * (ms(name) / ms("standalone") - 1));
-    const [sameDisk, ownDisk] = [added("same disk"), added("standby in memory")];
-    return { rate, standaloneMs: ms("standalone"), sameDisk, ownDisk };
-  });
+const ASYNC_RATES = [200, 1_000];
+
+/** The design target of `async`, and the graph's throughput, beside the previous release. */
+function builds(read: ReadSaved): string {
+  const [latency, cpu] = [read("ha-builds-async"), read("ha-builds-cpu")];
+  const row = (title: string, saved: Saved, name: string, field: string, digits = 3): Cells => [
+    title,
+    ...["current", "baseline"].map((build) =>
+      rounded(saved.figure(`${build}, ${name}`, field), digits),
+    ),
+  ];
+  const busy = "semi_sync, 64 in flight";
+  const rows = [
+    ...ASYNC_RATES.map((rate) => {
+      const title = `latency that \`async\` adds at ${rounded(rate)} writes per second, %`;
+      return row(title, latency, `${rate} writes/s`, "addedPercent", 2);
+    }),
+    row("`semi_sync` with 64 in flight, writes per second", cpu, busy, "writesPerSecond"),
+    row("the same, CPU time of both nodes per write, µs", cpu, busy, "cpuMicrosecondsPerWrite"),
+  ];
+  return command(latency, "ha-builds") + table(["measure", "this version", "0.8.0"], rows);
 }
 
-function ownCores(read: ReadSaved): string {
-  const saved = read("ha-own-cores");
-  const head = ["writes per second", "standalone, ms", "same disk, % added", "memory, % added"];
-  return (
-    shell(`${assignments(saved)}BENCH_CASES=cores npm run bench -- ha`) +
-    table(head, addedLatencies(saved).map(Object.values))
+function commits(read: ReadSaved): string {
+  const saved = read("commits");
+  const rows = Object.entries({ cold: "the first 1,600", warm: "after 5,000" }).map(
+    ([phase, title]) => {
+      const ms = (name: string): number => saved.figure(`${phase}: ${name}`, "ms");
+      const ratio = (way: string): string => (ms(`${way}, leader`) / ms("postgres")).toFixed(2);
+      return [title, ms("postgres"), ratio("preload"), ratio("run")];
+    },
   );
+  const head = ["inserts", "PostgreSQL, ms", "leader", "leader, `run`"];
+  return command(saved, "transactions") + table(head, rows);
+}
+
+function files(read: ReadSaved): string {
+  const saved = read("files");
+  const many = "100 MB in 1,000 files";
+  const ratios = [
+    ["a commit without a changed file", "commit", "listedMs", "no `NORNICDB_FILES`"],
+    [many, many, "filesMs", "`sqlite import` of 100 MB"],
+  ].map(([title = "", row = "", field, base = ""]) => [
+    title,
+    saved.figure(row, field),
+    base,
+    saved.figure(row, "ratio").toFixed(2),
+  ]);
+  const sizes = [2_000, 20_000].map((count) => {
+    const figure = (field: string): number => saved.figure(`${count} files`, field);
+    return [
+      count,
+      ...["firstStartMs", "restartMs"].map((field) => figure(field) / 1_000),
+      ...["peakMib", "dataDirMb"].map(figure),
+      figure("idleCpuPercent").toFixed(1),
+    ];
+  });
+  const head = ["files", "first start, s", "restart, s", "peak memory, MiB", "data directory, MB"];
+  return `${command(saved, "files")}${table(["work", "ms", "relative to", "ratio"], ratios)}
+
+${table([...head, "idle CPU, %"], sizes)}`;
 }
 
 function libsql(read: ReadSaved): string {
@@ -277,20 +322,20 @@ function targets(read: ReadSaved): string {
   const latency = read("ha-latency");
   const sync = read("ha-full-sync");
   const verification = read("ha-verification");
-  const added = Math.max(...addedLatencies(read("ha-own-cores")).map(({ ownDisk }) => ownDisk));
+  const added = read("ha-builds-async").figure("current, 200 writes/s", "addedPercent");
   const delayMs = latency.figure("sending delay", "p99Ms");
   const lag = latency.figure("lag", "p99");
   const entries = Number(sync.variables.BENCH_ENTRIES ?? 1_000_000);
   const syncS = sync.figure("full sync", "p50Ms") / 1_000;
   const cost = 1 - verification.figure("semi_sync, 64 in flight, verified every second", "ratio");
   const inMemory = read("ha-memory").figure("StateMachine, 64 in flight");
-  const graph = verification.figure("semi_sync, 64 in flight, no verification");
+  const graph = read("ha-builds-cpu").figure("current, semi_sync, 64 in flight", "writesPerSecond");
   const recovered = read("recovery");
   const worstS = (field: string): number =>
     Math.max(...recovered.rows.map(({ name }) => recovered.figure(name, field))) / 1_000;
   const met = (isMet: boolean): string => (isMet ? "yes" : "**no**");
   const rows: Cells[] = [
-    ["median latency that `async` adds, %", "under 5", added, met(added < 5)],
+    ["median latency that `async` adds, %", "under 5", rounded(added, 2), met(added < 5)],
     ["sending delay at p99, upper bound in ms", "at most 10", delayMs, met(delayMs <= 10)],
     ["standby's lag at p99, entries", "under 100", lag, met(lag < 100)],
     ["writes per second, map in memory", "at least 10,000", inMemory, met(inMemory >= 10_000)],
@@ -403,11 +448,13 @@ export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   libsql,
   drivers,
   transactions,
+  commits,
+  files,
   reads,
   failover,
   application,
   targets,
-  cores: ownCores,
+  builds,
   recovery,
   deployment,
   exceptions,

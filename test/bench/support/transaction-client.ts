@@ -66,14 +66,14 @@ function openFile(): Run {
 const run = /^\d+$/.test(target) ? await connectToPostgres() : openFile();
 
 /** Each unit of work has its own turn of the event loop, as a request has. @returns its mean time */
-async function repeat(work: () => Step[], seconds: number): Promise<number> {
+async function repeat(work: () => Step[], seconds: number, countMin: number): Promise<number> {
   const startMs = performance.now();
   let count = 0;
   do {
     await run(work());
     await nextTurn();
     count += 1;
-  } while (performance.now() - startMs < seconds * 1_000);
+  } while (count < countMin || performance.now() - startMs < seconds * 1_000);
   return (performance.now() - startMs) / count;
 }
 
@@ -81,5 +81,6 @@ createServer(async (request, response) => {
   const query = new URL(request.url ?? "", "http://localhost").searchParams;
   if (query.has("setup")) for (const step of SCHEMA) await run([step]);
   const work = WORK[query.get("work") ?? ""];
-  response.end(JSON.stringify(work ? await repeat(work, Number(query.get("seconds"))) : 0));
+  const [seconds, count] = [Number(query.get("seconds")), Number(query.get("count"))];
+  response.end(JSON.stringify(work ? await repeat(work, seconds, count) : 0));
 }).listen(Number(process.env.BENCH_PORT), "127.0.0.1", () => process.stdout.write("started\n"));
