@@ -1,15 +1,14 @@
 /** The entry point `nornic-replication/register`, for `node --import` and `node --require`. */
 
 import { isMainThread } from "node:worker_threads";
-import { markFinishedStreams } from "../files/finished-streams.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
+import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
 import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.js";
 import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.js";
 import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.js";
 import { warnUnlessOpened } from "../wiring/sqlite/application/preload/unopened-file.js";
-import { FILES_VARIABLE } from "../wiring/sqlite/client-variables.js";
 import { exportStartDirectory } from "../wiring/sqlite/start-directory.js";
 
 // `NODE_OPTIONS` also reaches this package's own commands.
@@ -18,7 +17,7 @@ if (!isOwnProgram()) {
   substituteDrivers();
   substituteNodeSqlite();
   guardAddons();
-  if (process.env[FILES_VARIABLE]) markFinishedStreams();
+  markStreamsForFiles();
   if (isMainThread) {
     createMissingFile();
     startNodeEarly();

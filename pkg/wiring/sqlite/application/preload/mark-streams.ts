@@ -1,0 +1,7 @@
+import { markFinishedStreams } from "../../../../runtime/node/finished-streams.js";
+import { FILES_VARIABLE } from "../../client-variables.js";
+
+/** Only a node that replicates files reads the marks. */
+export function markStreamsForFiles(): void {
+  if (process.env[FILES_VARIABLE]) markFinishedStreams();
+}
