@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
 import { SERVER, Server } from "../../harness/served.js";
-import { Machine } from "../../harness/supervised.js";
+import { Machine, POLLS } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
 
 const problemsOf = async (server: Server) =>
@@ -33,7 +33,8 @@ it("does not take another program's listener for its own", requires("linux"), as
   const other = createServer().listen(Number(server.settings.PORT), "127.0.0.2");
   onTestFinished(() => void other.close());
   await once(other, "listening");
-  await server.run(SERVER).prints("started");
+  server.run(SERVER);
+  await until("the application prints its process id", async () => server.starts === 1, POLLS);
   const isNamed = async () => JSON.stringify(await problemsOf(server)).includes("another program");
   await until("the other listener is reported", isNamed);
   expect([await server.passes("/serving"), await server.passes("/readyz")]).toEqual([false, false]);
