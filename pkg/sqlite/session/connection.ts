@@ -42,11 +42,12 @@ import { type Control, parseControl } from "./control.js";
 import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
 import type { ConnectionDeps } from "./deps.js";
 import { LeaderTransaction, type Yieldable } from "./leader-transaction.js";
-import { sendLongWrite, whileApplying } from "./long-call.js";
+import { sendLongWrite } from "./long-call.js";
 import { ConnectionPragmas } from "./pragmas.js";
 import { ReadSnapshot } from "./read-snapshot.js";
 import type { BorrowedReader, Readers } from "./readers.js";
 import { columnsOf, toResult } from "./results.js";
+import { whileApplying } from "./retries.js";
 
 /**
  * | phase     | lock     | reads run on | next phases                                 |

@@ -7,7 +7,7 @@ import type { WriteReceipt } from "../api/types.js";
 import type { GateRequest, WriteClaim } from "../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import type { ConnectionDeps } from "./deps.js";
-import { resolveOutcome } from "./resolve-outcome.js";
+import { resolveOutcome } from "./retries.js";
 
 export interface LongCall {
   /** By which the gate knows the transaction or the write. */
@@ -77,22 +77,12 @@ export function sendLongWrite<T>(
   data: Buffer,
   claim: WriteClaim,
 ): Promise<WriteReceipt & { readonly result: T }> {
-  const send = (): Promise<WriteReceipt & { readonly result: T }> =>
-    sendAndResolve<T>(deps, write, data, claim);
+  const send = (): Promise<WriteReceipt & { readonly result: T }> => {
+    if (deps.resolveMs === undefined) return sendOnce(deps, write, data, claim);
+    const named = { ...write, options: { requestId: deps.sender.nextId(), ...write.options } };
+    return resolveOutcome(deps, write.isAbandoned, () => sendOnce<T>(deps, named, data, claim));
+  };
   return deps.sender.beforeCommit?.()?.then(send) ?? send();
-}
-
-function sendAndResolve<T>(
-  deps: ConnectionDeps,
-  write: LongCall,
-  data: Buffer,
-  claim: WriteClaim,
-): Promise<WriteReceipt & { readonly result: T }> {
-  if (deps.resolveMs === undefined) return sendOnce(deps, write, data, claim);
-  const options = { requestId: deps.sender.nextId(), ...write.options };
-  return resolveOutcome(deps, write.isAbandoned, () =>
-    sendOnce<T>(deps, { ...write, options }, data, claim),
-  );
 }
 
 function sendOnce<T>(
@@ -108,28 +98,4 @@ function sendOnce<T>(
   return whileLeaderWorks(deps, { ...write, extraMs }, (options) =>
     deps.sender.send<T>(data, options, claim),
   );
-}
-
-/** A follower repeats a long statement after its commit, and the client's next read waits for that. */
-export async function whileApplying<T>(
-  {
-    clock,
-    commitTimeoutMs,
-    applyingMs,
-  }: Pick<ConnectionDeps, "clock" | "commitTimeoutMs" | "applyingMs">,
-  mayWait: () => boolean,
-  read: () => Promise<T>,
-): Promise<T> {
-  const deadlineMs = clock.monotonicMs() + SQLITE_LIMITS.statementMsMax;
-  for (;;) {
-    const startMs = clock.monotonicMs();
-    try {
-      return await read();
-    } catch (error) {
-      if (!(error instanceof ReplicationError && error.code === "LAGGING")) throw error;
-      const nowMs = clock.monotonicMs();
-      const waitedForApply = Math.min(nowMs - startMs, applyingMs()) >= commitTimeoutMs / 2;
-      if (!waitedForApply || nowMs >= deadlineMs || !mayWait()) throw error;
-    }
-  }
 }

@@ -15,6 +15,16 @@ import type { RaftState } from "../../../pkg/replication/raft/core/state.js";
 import { createRaftCore, type RaftCore } from "../../../pkg/replication/raft/core/step.js";
 import { type RaftMessage, toAppend } from "../../../pkg/replication/raft/messages.js";
 
+/** With a 10 ms tick: heartbeat 100 ms, election timeout 1 to 1.5 s, lease 500 ms. */
+export const DEFAULT_TICKS: RaftOptions["ticks"] = {
+  heartbeatTicks: 10,
+  electionTicks: 100,
+  leaseTicks: 50,
+  driftTicks: 10,
+  diskStallTicks: 300,
+  transferTicks: 100,
+};
+
 export const ELECTION = 10;
 export const at = (index: number) => index as LogIndex;
 export const inTerm = (term: number) => term as Term;

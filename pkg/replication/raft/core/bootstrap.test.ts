@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
+import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.js";
 import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.js";
 import type { Entry } from "../../ports/index.js";
 import type { RaftInput } from "./effects.js";
 import { decodeMembership } from "./membership.js";
-import { DEFAULT_RAFT_LIMITS, DEFAULT_TICKS, type RaftOptions } from "./options.js";
+import { DEFAULT_RAFT_LIMITS, type RaftOptions } from "./options.js";
 import type { RaftState } from "./state.js";
 import { createRaftCore } from "./step.js";
 

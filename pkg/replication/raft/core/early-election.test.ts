@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { name, TestCluster } from "../../../../test/support/cores/raft.js";
+import { DEFAULT_TICKS, name, TestCluster } from "../../../../test/support/cores/raft.js";
 import type { Heartbeat } from "../messages.js";
-import { DEFAULT_TICKS } from "./options.js";
 
 const FOLLOWERS = ["n2", "n3"];
 

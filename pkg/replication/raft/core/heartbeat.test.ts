@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
+import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.js";
 import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.js";
 import type { RaftMessage } from "../messages.js";
 import { toPeerMessage, toRaftMessage } from "../wire/index.js";
 import type { RaftInput } from "./effects.js";
-import { DEFAULT_RAFT_LIMITS, DEFAULT_TICKS } from "./options.js";
+import { DEFAULT_RAFT_LIMITS } from "./options.js";
 import { createRaftCore } from "./step.js";
 
 const id = (name: string) => name as NodeId;

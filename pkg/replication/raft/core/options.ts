@@ -46,25 +46,12 @@ export interface RaftOptions {
   readonly discovery?: "unanimous" | "join" | undefined;
   readonly initialVoters: readonly { readonly id: NodeId; readonly address: string }[];
   readonly ticks: RaftTicks;
-  /**
-   * Tick length in milliseconds, for durations in heartbeats and in log messages. Defaults
-   * to the tick length that `DEFAULT_TICKS` assumes.
-   */
+  /** Tick length in milliseconds, for durations in heartbeats and in log messages. Defaults to 10. */
   readonly tickMs?: number;
   /** How long the promises of this node's earlier processes can last from its start. */
   readonly inheritedPromiseMs?: number;
   readonly limits: RaftLimits;
 }
-
-/** With a 10 ms tick: heartbeat 100 ms, election timeout 1 to 1.5 s, lease 500 ms. */
-export const DEFAULT_TICKS: RaftTicks = {
-  heartbeatTicks: 10,
-  electionTicks: 100,
-  leaseTicks: 50,
-  driftTicks: 10,
-  diskStallTicks: 300,
-  transferTicks: 100,
-};
 
 const MIB = 1024 * 1024;
 

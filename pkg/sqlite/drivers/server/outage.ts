@@ -1,7 +1,7 @@
 import { isTransientCode, ReplicationError } from "../../../replication/errors.js";
-import { delay } from "../../../runtime/index.js";
 import { sqliteCodeOf } from "../../errors.js";
 import type { ConnectionDeps } from "../../session/deps.js";
+import { retry } from "../../session/retries.js";
 import { DRIVER_LIMITS } from "../limits.js";
 
 /** Whether a call had no effect, and may succeed later. */
@@ -11,22 +11,15 @@ export function isRefusal(error: unknown): error is Error {
 }
 
 /** Repeats a call that an unavailable cluster has refused. */
-export async function acrossOutage<T>(
-  { clock, timers, commitTimeoutMs }: ConnectionDeps,
+export function acrossOutage<T>(
+  deps: ConnectionDeps,
   attempt: () => Promise<T>,
   mayRepeat = (): boolean => true,
 ): Promise<T> {
   const { outageTimeouts, busyMsMin, pollMs } = DRIVER_LIMITS;
-  const startMs = clock.monotonicMs();
-  for (;;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      const isOutage = error instanceof ReplicationError && error.code !== "OVERLOADED";
-      const limitMs = isOutage ? outageTimeouts * commitTimeoutMs : busyMsMin;
-      if (!isRefusal(error) || !mayRepeat() || clock.monotonicMs() - startMs >= limitMs)
-        throw error;
-    }
-    await delay(timers, pollMs);
-  }
+  return retry(deps, pollMs, attempt, (error, totalMs) => {
+    const isOutage = error instanceof ReplicationError && error.code !== "OVERLOADED";
+    const limitMs = isOutage ? outageTimeouts * deps.commitTimeoutMs : busyMsMin;
+    return isRefusal(error) && mayRepeat() && totalMs < limitMs;
+  });
 }

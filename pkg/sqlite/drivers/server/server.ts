@@ -1,7 +1,7 @@
 import type { ConnectionOptions } from "../../api/connection.js";
 import { closedError } from "../../replica/thread.js";
 import type { ConnectionDeps } from "../../session/deps.js";
-import { whileApplying } from "../../session/long-call.js";
+import { whileApplying } from "../../session/retries.js";
 import type { Pipes } from "../pipe/pipes.js";
 import type {
   DriverCalls,
