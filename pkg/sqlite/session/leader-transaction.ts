@@ -214,6 +214,7 @@ export class LeaderTransaction {
       this.#options,
       this.#running,
     );
+    this.#running = undefined;
     if ("commandIndex" in response) {
       this.#place = { name: "leader" };
       this.#begun = response;
