@@ -12,8 +12,10 @@ import { DEFAULT_LOAD, type Library, openLibrary, openPair, type Pair } from "./
 import { cpuSeconds } from "./support/processes.js";
 import { type Figures, median, saveResults } from "./support/report.js";
 
-const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 14);
-const SECONDS = Number(process.env.BENCH_SECONDS ?? 1);
+/** The rounds are short, because a virtual machine's speed changes within seconds. */
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 42);
+const SECONDS = Number(process.env.BENCH_SECONDS ?? 0.4);
+const WARM_UP_WRITES = 5_000;
 const RATES = [200, 1_000];
 const IN_FLIGHT = 64;
 /** Both builds make the same writes, so that their stores stay equally large. */
@@ -105,7 +107,7 @@ async function benchAddedLatency({ builds, directory, keep }: Bench): Promise<vo
   }
   const nodes = subjects.flatMap(({ alone, pair }) => [alone, pair]);
   // Single writes, so that the JIT compiler optimizes the path that is measured.
-  await Promise.all(nodes.map((node) => writeMany(node, WRITES_PER_ROUND / 2, 1)));
+  await Promise.all(nodes.map((node) => writeMany(node, WARM_UP_WRITES, 1)));
   const figures: Figures[] = [];
   const cores = pin(process.pid, "0");
   try {
@@ -139,7 +141,7 @@ async function benchCpuTime({ builds, directory, keep }: Bench): Promise<void> {
   const mode = { NORNICDB_CLUSTER_HA_SYNC_MODE: "semi_sync" };
   const pairs: Pair[] = [];
   for (const build of builds) pairs.push(await keep(openPair(directory(), mode, {}, build)));
-  await Promise.all(pairs.map((pair) => writeMany(pair, 2 * WRITES_PER_ROUND, IN_FLIGHT)));
+  await Promise.all(pairs.map((pair) => writeMany(pair, 4 * WARM_UP_WRITES, IN_FLIGHT)));
   await sleep(SETTLE_MS);
   const results = await alternate(pairs, async (pair) => {
     const standbySeconds = cpuSeconds(pair.standby.process);

@@ -71,7 +71,7 @@ describe("HB-52 entries that no write waits on", () => {
     expect(inputs).toEqual([]);
     state.log.last = 4;
     state.hard.commit = 3;
-    await time.advance(BATCH_DELAY_MS - 1);
+    await time.advance(BATCH_DELAY_MS);
     expect(sent()).toEqual([]);
     await time.advance(1);
     expect(sent()).toEqual([[1, 2, 3, 4]]);
@@ -92,6 +92,16 @@ describe("HB-52 entries that no write waits on", () => {
     expect(sent()).toEqual([]);
     await time.advance(0.25);
     expect(sent()).toEqual([[1]]);
+  });
+
+  it("wait as long as they may while short writes follow one another", async () => {
+    const { time, state, ask: request, sent } = open();
+    for (let ms = 0.5; ms < 10; ms += 1) time.after(ms, () => (state.log.last += 1));
+    request();
+    await time.advance(6.75);
+    expect(sent()).toEqual([]);
+    await time.advance(0.25);
+    expect(sent()).toEqual([[1, 2, 3, 4, 5, 6, 7, 8]]);
   });
 
   it.each([

@@ -42,6 +42,8 @@ interface DelayedBatch {
   readonly effect: SendEntries;
   /** When it is sent even during a write. */
   readonly latestMs: number;
+  /** The end of the log at the last poll. */
+  last: LogIndex;
   stop: Cancel;
 }
 
@@ -78,16 +80,23 @@ export class WalStreamer {
     const delayed: DelayedBatch = {
       effect,
       latestMs: clock.monotonicMs() + LATEST_SHARE * batchTimeoutMs,
+      last: effect.upTo,
       stop: timers.after(Math.round(EARLIEST_SHARE * batchTimeoutMs), () => this.#poll(delayed)),
     };
     this.#delayed.set(effect.to, delayed);
   }
 
-  /** A send would compete with a write in progress for this thread, and for its core. */
+  /**
+   * A send would compete with a write for this thread, and for its core. After a write since the last
+   * poll, the next one is likely to arrive during the send.
+   */
   #poll(delayed: DelayedBatch): void {
     const { clock, timers, batchTimeoutMs, state } = this.#deps;
     const pollMs = Math.ceil(POLL_SHARE * batchTimeoutMs);
-    if (state().waiting.length > 0 && clock.monotonicMs() + pollMs <= delayed.latestMs)
+    const { waiting, log } = state();
+    const isGap = waiting.length === 0 && log.last <= delayed.last;
+    delayed.last = log.last;
+    if (!isGap && clock.monotonicMs() + pollMs <= delayed.latestMs)
       delayed.stop = timers.after(pollMs, () => this.#poll(delayed));
     else this.#flushTo(delayed.effect.to);
   }
