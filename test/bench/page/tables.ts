@@ -15,10 +15,11 @@ const assignments = ({ variables }: Saved): string =>
     .map(([key, value]) => `${key}=${value} `)
     .join("");
 
-const shell = (...lines: string[]): string => `\`\`\`sh\n${lines.join("\n")}\n\`\`\`\n\n`;
+const shell = ({ cpuModel }: Saved, ...lines: string[]): string =>
+  `\`\`\`sh\n# on ${cpuModel}\n${lines.join("\n")}\n\`\`\`\n\n`;
 
 const command = (saved: Saved, benchmark: string): string =>
-  shell(`${assignments(saved)}npm run bench -- ${benchmark}`);
+  shell(saved, `${assignments(saved)}npm run bench -- ${benchmark}`);
 
 interface Comparison {
   readonly file: string;
@@ -244,7 +245,7 @@ function transactions(read: ReadSaved): string {
     ...["5 reads", "30 statements"].map((work) => row(far, work, `${work}, with a delay`)),
   ];
   const commands = [near, far].map((saved) => `${assignments(saved)}npm run bench -- transactions`);
-  return shell(...commands) + table(head, rows);
+  return shell(near, ...commands) + table(head, rows);
 }
 
 function reads(read: ReadSaved): string {
@@ -365,7 +366,7 @@ function targets(read: ReadSaved): string {
   const commands = Object.entries({ latency, sync, verification }).map(
     ([name, saved]) => `${assignments(saved)}BENCH_CASES=${name} npm run bench -- ha`,
   );
-  return shell(...commands) + table(["measure", "target", "result", "met"], rows);
+  return shell(latency, ...commands) + table(["measure", "target", "result", "met"], rows);
 }
 
 /** Lists the worst write pause (RTO) and the age of the oldest lost write (RPO) of each case. */
@@ -376,7 +377,7 @@ function recovery(read: ReadSaved): string {
     ...["rtoMs", "rpoMs"].map((field) => saved.figure(name, field) / 1_000),
   ]);
   return (
-    shell(`${assignments(saved)}npm run chaos -- chaos/recovery.test`) +
+    shell(saved, `${assignments(saved)}npm run chaos -- chaos/recovery.test`) +
     table(["case", "RTO, s (target: under 10)", "RPO, s (target: under 1)"], rows)
   );
 }
@@ -439,8 +440,8 @@ function queries(read: ReadSaved): string {
 
 export const BLOCKS: Readonly<Record<string, (read: ReadSaved) => string>> = {
   machine(read) {
-    const { cpus, cpuModel, node } = read("replicator");
-    return `All nodes and clients share one Linux machine with ${cpus} cores (${cpuModel}), and run on Node.js ${node.slice(1)}.`;
+    const { cpus, node } = read("replicator");
+    return `All nodes and clients share one Linux machine with ${cpus} cores, and run on Node.js ${node.slice(1)}. A comment above each command names its processor.`;
   },
   raft: (read) => writes(read, RAFT),
   pair: (read) => writes(read, PAIR),
