@@ -58,7 +58,7 @@ interface Entry extends Client {
   readonly server: DriverServer;
   readonly createPipe: Pipes["create"];
   /** Undefined once the client has been closed. */
-  pipes: Map<PipeTarget, Pipe | undefined> | undefined;
+  pipes: Map<PipeTarget, Promise<Pipe | undefined>> | undefined;
   isListening: boolean;
   /** Probes in a row that it has not answered. */
   missedProbes: number;
@@ -121,7 +121,7 @@ export class LocalClients {
       usesDatabase: false,
       call: (method, args) => respond(entry, method, args),
       close: once(() => {
-        for (const pipe of entry.pipes?.values() ?? []) pipe?.close();
+        for (const pipe of entry.pipes?.values() ?? []) void pipe.then((one) => one?.close());
         entry.pipes = undefined;
         return server.closeAll().finally(() => this.#entries.delete(entry));
       }),
@@ -215,12 +215,13 @@ async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Res
   }
 }
 
+/** The last request wins. The pipe of a call that was terminated may still be in creation. */
 async function replacePipe(entry: Entry, target: PipeTarget): Promise<string | undefined> {
-  const created = await entry.createPipe(
-    target === "sessions" ? serveCallLines(entry.call) : undefined,
-  );
-  const { pipes } = entry;
-  (pipes === undefined ? created : pipes.get(target))?.close();
-  pipes?.set(target, created);
-  return pipes && created?.name;
+  if (entry.pipes === undefined) return undefined;
+  const previous = entry.pipes.get(target);
+  const creating = entry.createPipe(target === "sessions" ? serveCallLines(entry.call) : undefined);
+  entry.pipes.set(target, creating);
+  const created = await creating;
+  (await previous)?.close();
+  return entry.pipes && created?.name;
 }
