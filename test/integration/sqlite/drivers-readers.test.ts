@@ -82,11 +82,17 @@ it("WG-12 three members that each read and then write 200 times get no error", a
     const once = (sql, next) => value(sql) ? next() : setTimeout(once, 20, sql, next);
     process.stdin.resume();
     once("SELECT count(*) = 3 FROM members", () => {
-      for (let round = 0; round < 200; round += 1) increment();
+      for (let round = 1; round <= 200; round += 1) {
+        increment();
+        require("fs").writeSync(1, "<" + round + ">");
+      }
       once("SELECT n = 600 FROM t", () => console.log("600 increments"));
     });`;
   const members = (await clusterEnvironments("raft")).map((env) =>
     project({ "app.cjs": program }).start(env),
   );
+  // Each wait then bounds a stall, and not the speed of the machine.
+  for (let round = 1; round <= 200; round += 1)
+    for (const member of members) await member.prints(`<${round}>`);
   for (const member of members) await member.prints("600 increments");
 });
