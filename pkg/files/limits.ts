@@ -11,6 +11,8 @@ export const FILE_LIMITS = {
   entryChangesMax: 500,
   /** A chunk is in the log, in the replica and in its WAL file at once. */
   spaceFactor: 3,
+  /** With less space above the reserve, no full entry fits: the disk is full, not a file too large. */
+  fullDiskBytes: 3 * MIB,
   /** Changes that no commit awaits are gathered for this long. */
   gatherMs: 100,
   /** How long an open or large file, and another database, wait after a change. */

@@ -4,6 +4,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { messageOf } from "../base/message-of.js";
 import { replicatedFilesDirectory, setAsideFilesDirectory } from "../data-dir/layout.js";
+import { isDiskRefusal } from "../replication/driver/disk-conditions.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Cancel } from "../runtime/index.js";
 import { nextTurn, repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";
@@ -55,6 +56,8 @@ export class FileMember {
   readonly #changes: Changes;
   readonly #queue = new WorkQueue();
   readonly #faults = new Map<string, Fault>();
+  /** The paths that a full disk has refused. Each commit waits for them again. */
+  readonly #refused = new Set<string>();
   readonly #cancelTicks: Cancel;
   /** Undefined while it is unknown which member runs the next instance. */
   #stay: Stay | undefined;
@@ -153,6 +156,7 @@ export class FileMember {
     this.#stay = undefined;
     this.#queue.failWaiters(notLogged("this member no longer leads"));
     this.#queue.clear();
+    this.#refused.clear();
     this.#changes.watcher.forgetAll();
   }
 
@@ -167,6 +171,7 @@ export class FileMember {
     const stay = this.#stay;
     if (stay?.phase !== "running") throw notLogged("this member no longer leads");
     this.#triage(stay);
+    for (const key of this.#refused) this.#changes.enqueue(key);
     const logged = this.#queue.awaitUrgent();
     if (logged !== undefined) this.#wake();
     return logged;
@@ -491,8 +496,15 @@ export class FileMember {
     const nowMs = systemClock.monotonicMs();
     const { racyMs, deferMs } = FILE_LIMITS;
     this.#faults.delete(key);
-    if (typeof result === "object") this.#faults.set(key, { ...result, path: nameOf(at) });
-    else if (result === "recheck") this.#queue.postpone(key, result, nowMs, racyMs);
+    this.#refused.delete(key);
+    if (typeof result === "object") {
+      const { kind, error } = result;
+      this.#faults.set(key, { kind, path: nameOf(at), cause: error.message });
+      // The log may still admit a small commit, whose row would then lack its file.
+      if (phase !== "running" || one.sequence === Infinity || !isDiskRefusal(error)) return;
+      this.#refused.add(key);
+      this.#queue.failWaiters(error);
+    } else if (result === "recheck") this.#queue.postpone(key, result, nowMs, racyMs);
     else if (result === "later") this.#queue.postpone(key, "change", nowMs, racyMs);
     else if (result === "done") {
       // A directory that this member has created needs a watch.

@@ -2,6 +2,8 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
+import { lowDiskReason } from "../replication/driver/disk-conditions.js";
+import { ReplicationError } from "../replication/errors.js";
 import { freeBytes } from "../runtime/node/volume.js";
 import type { LoggedFile, LoggedFiles } from "../sqlite/file/file-tables.js";
 import type { FileContent, FilePath } from "../sqlite/format/files.js";
@@ -45,7 +47,12 @@ export interface Place extends FilePath {
  * - `later`: a local change must come to rest before it is set aside.
  * - `again`: the file or the log changed meanwhile.
  */
-export type Result = "done" | "recheck" | "later" | "again" | Omit<Fault, "path">;
+export type Result = "done" | "recheck" | "later" | "again" | Failure;
+
+interface Failure {
+  readonly kind: Fault["kind"];
+  readonly error: Error;
+}
 
 export interface Attempt {
   readonly phase: Phase;
@@ -118,8 +125,9 @@ export class Reconciler {
       attempt.onResult(steps.includes("record") ? this.#record(at, logged, stamp) : "done");
     } catch (error) {
       await attempt.pause();
-      const cause = (error as Error).message;
-      attempt.onResult(error instanceof ChangedMeanwhile ? "again" : { kind, cause });
+      attempt.onResult(
+        error instanceof ChangedMeanwhile ? "again" : { kind, error: error as Error },
+      );
     } finally {
       this.transfer = null;
       if (local === undefined || local.found?.bytesIn === copy) rmSync(copy, { force: true });
@@ -149,7 +157,7 @@ export class Reconciler {
     to: Publisher,
   ): void {
     const { temporaryDir, reserveBytes } = this.#deps;
-    const { filesMax, totalBytesMax, spaceFactor } = FILE_LIMITS;
+    const { filesMax, totalBytesMax, spaceFactor, fullDiskBytes } = FILE_LIMITS;
     const growth = size - (logged?.size ?? 0);
     const { count, bytes } = files.totals();
     const queued = to.queued.filter(({ base, content }) => base === 0 && content !== null);
@@ -158,8 +166,11 @@ export class Reconciler {
       throw new Error(`the limit of ${filesMax.toLocaleString("en-US")} files is reached`);
     if (growth > 0 && bytes + queuedBytes + growth > totalBytesMax)
       throw new Error(`the files would exceed the limit of ${totalBytesMax / 2 ** 30} GiB`);
-    if (growth > 0 && spaceFactor * growth + reserveBytes > freeBytes(temporaryDir))
-      throw new Error(`the data directory needs free space of ${spaceFactor} times its size`);
+    if (growth <= 0) return;
+    const spareBytes = freeBytes(temporaryDir) - reserveBytes;
+    if (spaceFactor * growth <= spareBytes) return;
+    if (spareBytes < fullDiskBytes) throw new ReplicationError("OVERLOADED", lowDiskReason(true));
+    throw new Error(`the data directory needs free space of ${spaceFactor} times its size`);
   }
 
   #hasStamp(at: Place, stats: Stats | undefined, { stamp, content }: RecordedFile): boolean {
@@ -235,7 +246,7 @@ export class Reconciler {
       { root: at.root, path: at.path, base: logged?.index ?? 0, content: content ?? null },
       { file: found?.bytesIn ?? at.file, pause, onProgress },
       (index) => {
-        if (index instanceof Error) onResult({ kind: "skipped", cause: index.message });
+        if (index instanceof Error) onResult({ kind: "skipped", error: index });
         else if (index === 0) onResult("again");
         else onResult(this.#record(at, { index, source: publisher.source, content }, stamp));
       },

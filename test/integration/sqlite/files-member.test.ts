@@ -6,6 +6,7 @@ import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { databaseOf, readContent } from "../../../pkg/files/read-disk.js";
+import { FULL, isDiskRefusal } from "../../../pkg/replication/driver/disk-conditions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -114,6 +115,25 @@ describe("before a commit", () => {
     await leader.commit();
     expect([leader.tree(), (await follower.follow()).tree()]).toEqual([{}, {}]);
   });
+
+  it.each(["its own check", "the log"])(
+    "FS-4 if %s finds the disk full, commits fail until the file is logged",
+    async (finder) => {
+      const { log, leader } = await pair();
+      const full = new ReplicationError("OVERLOADED", FULL);
+      const free =
+        finder === "the log"
+          ? override(log, { beforeSend: () => Promise.reject(full) })
+          : override(FILE_LIMITS, { spaceFactor: 1e15, fullDiskBytes: 1e15 });
+      onTestFinished(free);
+      leader.write("data/a", "abc");
+      for (const _ of ["a commit", "its repetition"])
+        expect(await leader.commit().catch(isDiskRefusal)).toBe(true);
+      free();
+      await leader.commit();
+      expect(await leader.logged()).toEqual(["data/a"]);
+    },
+  );
 
   it.each([
     ["the number of files", { filesMax: 1 }, /limit of 1 files/],
