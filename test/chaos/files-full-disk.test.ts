@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync, statfsSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
@@ -12,6 +12,14 @@ import { checkUploads, UPLOADS } from "../harness/uploads.js";
 function fill(directory: string): () => void {
   const file = path.join(directory, "filler");
   expect(() => writeFileSync(file, Buffer.alloc(512 * 1024 * 1024))).toThrow(/ENOSPC/);
+  return () => rmSync(file);
+}
+
+/** Leaves half of the disk reserve, so that small writes still fit. */
+function fillIntoReserve(directory: string): () => void {
+  const file = path.join(directory, "filler");
+  const { bavail, bsize } = statfsSync(directory);
+  writeFileSync(file, Buffer.alloc(bavail * bsize - 8 * 1024 * 1024));
   return () => rmSync(file);
 }
 
@@ -54,22 +62,22 @@ async function checkOn(machine: Machine, machines: readonly Machine[]): Promise<
   await checkUploads(machines, machine);
 }
 
-it.for(["leader", "follower"])(
-  "a full data directory on the %s loses no file",
-  requires("namespaces"),
-  async (role) => {
-    const { machines, members } = await deploy();
-    const full = members[role === "leader" ? 0 : 1];
-    const free = fill(full.data);
-    await writes(
-      machines.filter((one) => one !== full.machine),
-      25,
-    );
-    free();
-    await writes(machines, 5);
-    await checkOn(full.machine, machines);
-  },
-);
+it.for([
+  ["full", "leader"],
+  ["nearly full", "leader"],
+  ["full", "follower"],
+])("a %s data directory on the %s loses no file", requires("namespaces"), async ([state, role]) => {
+  const { machines, members } = await deploy();
+  const full = members[role === "leader" ? 0 : 1];
+  const free = (state === "full" ? fill : fillIntoReserve)(full.data);
+  await writes(
+    machines.filter((one) => one !== full.machine),
+    25,
+  );
+  free();
+  await writes(machines, 5);
+  await checkOn(full.machine, machines);
+});
 
 it(
   "a follower whose listed directory is full starts no instance, and then catches up",
