@@ -46,6 +46,8 @@ interface Transaction {
 class Run {
   readonly transactions: Transaction[] = [];
   readonly random: SeededRandom;
+  /** For each transaction that has not ended, whether its process still runs. */
+  readonly open = new Map<number, () => boolean>();
 
   constructor(readonly cluster: SqliteCluster) {
     this.random = cluster.world.random.fork("workload");
@@ -62,6 +64,8 @@ class Run {
     const follows = transactions.filter((one) => one.outcome === "committed").map((one) => one.id);
     const transaction: Transaction = { id, follows, isReadOnly, history: [], outcome: "refused" };
     transactions.push(transaction);
+    const { system } = member;
+    this.open.set(id, () => member.system === system);
     const connection = member.connect();
     let point = 0;
     const execute = async (sql: string) => {
@@ -105,6 +109,7 @@ class Run {
       if (error.outcome === "not_applied") transaction.outcome = "refused";
     } finally {
       await connection.close();
+      this.open.delete(id);
     }
     return transaction;
   }
@@ -223,6 +228,8 @@ export async function runInteractive(layout: keyof typeof LAYOUTS, seed: number)
     const point = (seed + Math.floor((seed % CASES) / 18)) % POINTS;
     await cluster.run(run.interrupt(FAULTS[seed % FAULTS.length], point));
     await cluster.run(run.expectService());
+    // A transaction that waits on a former leader could otherwise commit after the order is read.
+    await cluster.run(run.until(() => ![...run.open.values()].some((isAlive) => isAlive())));
     await cluster.time.advance(500);
     const after = await cluster.run(
       cluster.leader.execute("SELECT id FROM journal ORDER BY position"),

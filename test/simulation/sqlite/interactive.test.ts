@@ -23,6 +23,10 @@ it.for(Object.keys(LAYOUTS))(
   },
 );
 
+it("LT-1 raft: transactions that wait on a partitioned leader commit after the others", async () => {
+  await runInteractive("raft", 884);
+});
+
 /** Searches from a seed that has found the bug, because any change of timing changes each run. */
 async function violationOf(bugs: Partial<typeof LOCAL_RULES>, first: number): Promise<string> {
   for (const [name, bug] of Object.entries(bugs))
