@@ -91,6 +91,8 @@ interface BeginOptions {
 const NO_RESULT: PackedResult = [0, 0];
 const AT_LEADER = { level: "LEADER" } as const;
 const READING: Phase = { name: "reading" };
+const DEFERRED: SavedTransaction = { mode: "deferred", savepoints: [] };
+const NESTED = "cannot start a transaction within a transaction";
 
 /** Reads run on this node's file. From its first write on, a transaction has the leader's lock. */
 export class ReplicatedConnection implements ListenerConnection {
@@ -106,10 +108,8 @@ export class ReplicatedConnection implements ListenerConnection {
   #isClosed = false;
   /** Undefined until the connection reads it. */
   #dataVersion: DataVersion | undefined;
-  /** SQLite would have kept that transaction open, so its client may still send ROLLBACK. */
-  #hasFailedCommit = false;
-  /** The savepoint whose release was that commit. */
-  #failedSavepoint: string | undefined;
+  /** Its commit has failed. SQLite would have kept it open, so its client may still roll it back. */
+  #failed: SavedTransaction | undefined;
 
   constructor(deps: ConnectionDeps, options: ConnectionOptions) {
     this.#deps = deps;
@@ -173,7 +173,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async batch(given: readonly BatchStatement[], requestId?: string): Promise<BatchResult> {
     const statements = given.map(({ sql, params }) => [sql, checkParams(params)] as const);
     return this.#inOrder(async () => {
-      if (this.#open !== undefined) throw nestedTransaction();
+      if (this.#open !== undefined) throw misuse(NESTED);
       this.#checkWritable();
       const outcome = executeBatch(this.#batchDeps(requestId), statements);
       const [, { changes, lastInsertRowid }, packed, failure] = await outcome.finally(() =>
@@ -248,7 +248,7 @@ export class ReplicatedConnection implements ListenerConnection {
 
   save(): SavedConnection {
     const { isQueryOnly, busyMs } = this.#pragmas;
-    return { isQueryOnly, busyMs, hasFailedCommit: this.#hasFailedCommit, ...this.#state() };
+    return { isQueryOnly, busyMs, hasFailedCommit: this.#failed !== undefined, ...this.#state() };
   }
 
   restore(saved: SavedConnection, failure?: Error): void {
@@ -257,7 +257,7 @@ export class ReplicatedConnection implements ListenerConnection {
     for (const flag of saved.toggled) this.#pragmas.toggled.add(flag);
     this.#pragmas.isQueryOnly = saved.isQueryOnly;
     this.#pragmas.set("busy_timeout", String(saved.busyMs));
-    this.#hasFailedCommit = saved.hasFailedCommit;
+    this.#failed = saved.hasFailedCommit ? (this.#failed ?? DEFERRED) : undefined;
     if (failure !== undefined) this.reopen(failure);
   }
 
@@ -266,11 +266,8 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   /** Puts the connection into a lost transaction, by default the one whose commit has failed. */
-  reopen(failure: Error, lost?: SavedTransaction): void {
-    const failed = this.#failedSavepoint === undefined ? [] : [this.#failedSavepoint];
-    const mode = lost?.mode ?? (failed.length > 0 ? "savepoint" : "deferred");
-    const savepoints = [...(lost?.savepoints ?? failed)];
-    this.#open = { mode, savepoints, phase: { name: "lost", failure } };
+  reopen(failure: Error, { mode, savepoints }: SavedTransaction = this.#failed ?? DEFERRED): void {
+    this.#open = { mode, savepoints: [...savepoints], phase: { name: "lost", failure } };
   }
 
   async close(): Promise<void> {
@@ -331,10 +328,8 @@ export class ReplicatedConnection implements ListenerConnection {
 
   /** Begins a lost transaction again if it is rolled back to the savepoint that began it. */
   #restartIfLost(name: string): void {
-    const open = this.#open;
-    const isOutermost = open?.mode === "savepoint" && open.savepoints.lastIndexOf(name) === 0;
-    if (open === undefined ? this.#failedSavepoint !== name : this.phase !== "lost" || !isOutermost)
-      return;
+    const lost = this.phase === "lost" || this.isAutocommit ? (this.#open ?? this.#failed) : null;
+    if (lost?.mode !== "savepoint" || lost.savepoints.lastIndexOf(name) !== 0) return;
     this.end();
     this.#open = { mode: "savepoint", savepoints: [name], phase: READING };
   }
@@ -474,14 +469,14 @@ export class ReplicatedConnection implements ListenerConnection {
     if (control.kind === "begin") await this.#begin(control.mode);
     else if ("name" in control) await this.#savepoint(control.kind, control.name, requestId);
     else if (control.kind === "commit") await this.#commitStatement(requestId);
-    else if (this.#open === undefined && !this.#hasFailedCommit)
+    else if (this.#open === undefined && this.#failed === undefined)
       throw misuse("cannot rollback - no transaction is active");
     else this.end();
     return NO_RESULT;
   }
 
   async #begin(mode: TransactionMode, options?: BeginOptions): Promise<boolean> {
-    if (this.#open !== undefined) throw nestedTransaction();
+    if (this.#open !== undefined) throw misuse(NESTED);
     this.#open = { mode, savepoints: [], phase: READING };
     if (mode !== "immediate" || this.#options.isReadOnly) return false;
     try {
@@ -550,8 +545,8 @@ export class ReplicatedConnection implements ListenerConnection {
       return receipt ?? { ...position, durability: "local", replayed: false, result };
     } catch (error) {
       this.end();
-      this.#hasFailedCommit = true;
-      if (open.mode === "savepoint") this.#failedSavepoint = open.savepoints[0];
+      const { mode, savepoints } = open;
+      this.#failed = mode === "savepoint" ? { mode, savepoints: savepoints.slice(0, 1) } : DEFERRED;
       throw error;
     }
   }
@@ -635,8 +630,7 @@ export class ReplicatedConnection implements ListenerConnection {
       releaseSnapshots(this.#open);
     }
     this.#open = undefined;
-    this.#hasFailedCommit = false;
-    this.#failedSavepoint = undefined;
+    this.#failed = undefined;
     this.#pragmas.toggled.delete("defer_foreign_keys");
   }
 }
@@ -653,10 +647,6 @@ function toSqliteError(error: unknown): unknown {
   if (!(error instanceof ReplicationError)) return error;
   if (error.details.verdict === LOCKED) return new SqliteError("SQLITE_BUSY", error.message);
   return fromRejection(error);
-}
-
-function nestedTransaction(): SqliteError {
-  return misuse("cannot start a transaction within a transaction");
 }
 
 function misuse(message: string): SqliteError {

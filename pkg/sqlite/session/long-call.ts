@@ -71,31 +71,23 @@ export async function whileLeaderWorks<T>(
   }
 }
 
-export function sendLongWrite<T>(
-  deps: ConnectionDeps,
-  write: LongCall,
-  data: Buffer,
-  claim: WriteClaim,
-): Promise<WriteReceipt & { readonly result: T }> {
-  const send = (): Promise<WriteReceipt & { readonly result: T }> => {
-    if (deps.resolveMs === undefined) return sendOnce(deps, write, data, claim);
-    const named = { ...write, options: { requestId: deps.sender.nextId(), ...write.options } };
-    return resolveOutcome(deps, write.isAbandoned, () => sendOnce<T>(deps, named, data, claim));
-  };
-  return deps.sender.beforeCommit?.()?.then(send) ?? send();
-}
-
-function sendOnce<T>(
+export async function sendLongWrite<T>(
   deps: ConnectionDeps,
   write: LongCall,
   data: Buffer,
   given: WriteClaim,
 ): Promise<WriteReceipt & { readonly result: T }> {
-  if (write.options.timeoutMs) return deps.sender.send(data, write.options, given);
+  const { sender } = deps;
   const claim = { keepalive: write.id, ...given };
   // The leader cannot confirm a large write while it is still in transit.
   const extraMs = write.extraMs + (extraTimeoutMs(data.length) > 0 ? GRACE_MS_MAX : 0);
-  return whileLeaderWorks(deps, { ...write, extraMs }, (options) =>
-    deps.sender.send<T>(data, options, claim),
-  );
+  const send = (options: CommandOptions): Promise<WriteReceipt & { readonly result: T }> =>
+    whileLeaderWorks(deps, { ...write, options, extraMs }, (timed) =>
+      sender.send<T>(data, timed, options.timeoutMs ? given : claim),
+    );
+  const barrier = sender.beforeCommit?.();
+  if (barrier !== undefined) await barrier;
+  if (deps.resolveMs === undefined) return send(write.options);
+  const options = { requestId: sender.nextId(), ...write.options };
+  return resolveOutcome(deps, write.isAbandoned, () => send(options));
 }

@@ -3,13 +3,12 @@ import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import { invalid } from "../../errors.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
-import type { PhaseName } from "../../session/connection.js";
 import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
 import type { Pipe, Pipes } from "../pipe/pipes.js";
 import { serveCallLines } from "../pipe/session-pipe.js";
-import type { DriverCall, PipeTarget } from "../protocol.js";
+import type { DriverCall, PipeTarget, SessionState } from "../protocol.js";
 import { DriverServer, type ServerDeps } from "./server.js";
 
 /** One start of a command by `run`, with all its processes. */
@@ -171,9 +170,10 @@ export class LocalClients {
       for (const entry of this.#entries) {
         if (!entry.hello.isMainThread) continue;
         const hasLongCall = entry.calls > 0 && !entry.hasNewCall;
-        const waitsForNode = hasLongCall || (hasLongStatement && entry.server.isDirect);
+        const isDirect = entry.server.states.some(({ direct }) => direct !== undefined);
+        const waitsForNode = hasLongCall || (hasLongStatement && isDirect);
         entry.hasNewCall = false;
-        sampleUse(entry, isWriterActive);
+        sampleUse(entry, isWriterActive && isDirect);
         if (entry.missedProbes === 0) entry.peer.notify("probe");
         if (entry.missedProbes === 0 || !waitsForNode) entry.missedProbes += 1;
       }
@@ -183,17 +183,16 @@ export class LocalClients {
 }
 
 /** The timer of a thread that responds does not count, unless the probe finds it in its call. */
-function sampleUse(entry: Entry, isWriterActive: boolean): void {
+function sampleUse(entry: Entry, usesWriter: boolean): void {
   const { server, calls, missedProbes } = entry;
-  const { transactions } = server;
-  const isActive = calls > 0 || entry.hasUsedDatabase || (isWriterActive && server.isDirect);
+  const isActive = calls > 0 || entry.hasUsedDatabase || usesWriter;
   entry.hasUsedDatabase = false;
   entry.idleMs = isActive ? 0 : entry.idleMs + DRIVER_LIMITS.probeMs;
   // The leader has ended an idle transaction, which its session learns only at the next statement.
-  const isOpen = (phase: PhaseName): boolean =>
+  const isOpen = ({ transaction: phase }: SessionState): boolean =>
     phase === "reading" ||
     (phase !== "none" && phase !== "lost" && entry.idleMs <= SQLITE_LIMITS.idleMs);
-  entry.usesDatabase = calls > 0 || transactions.some(isOpen) || (missedProbes > 0 && isActive);
+  entry.usesDatabase = calls > 0 || server.states.some(isOpen) || (missedProbes > 0 && isActive);
 }
 
 async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Response> {

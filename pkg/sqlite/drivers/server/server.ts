@@ -39,13 +39,9 @@ export class DriverServer implements Omit<DriverCalls, "alive" | "listening" | "
     this.#lock = new ThreadLock(deps.connectionDeps);
   }
 
-  /** Whether the client may be waiting for a statement that it has sent through its pipe. */
-  get isDirect(): boolean {
-    return [...this.#sessions.values()].some((session) => session.isDirect);
-  }
-
-  get transactions(): SessionState["transaction"][] {
-    return [...this.#sessions.values()].map((session) => session.transaction);
+  /** With `direct`, the client may be waiting for a statement that it has sent through its pipe. */
+  get states(): SessionState[] {
+    return [...this.#sessions.values()].map((session) => session.state);
   }
 
   async open(handle: number, options: HandleOptions, saved?: SavedSession): Promise<void> {

@@ -74,14 +74,6 @@ export class DriverSession implements LockHolder {
     return { ...response, saved: { connection: this.#connection.save(), transaction } };
   }
 
-  get isDirect(): boolean {
-    return this.#connection.direct !== undefined;
-  }
-
-  get transaction(): SessionState["transaction"] {
-    return this.#connection.phase;
-  }
-
   /** Continues the session of a node that has gone. */
   resume({ connection, transaction }: SavedSession): void {
     this.#connection.restore(connection);
@@ -133,9 +125,9 @@ export class DriverSession implements LockHolder {
     this.#idleSinceMs = undefined;
     this.#hasBarrier = false;
     try {
-      return { value: await run(), state: this.#state() };
+      return { value: await run(), state: this.state };
     } catch (error) {
-      return { ...toFailure(error), state: this.#state() } as SessionResponse;
+      return { ...toFailure(error), state: this.state } as SessionResponse;
     } finally {
       this.#idleSinceMs = this.#deps.clock.monotonicMs();
       this.#releaseIfUnused();
@@ -248,7 +240,7 @@ export class DriverSession implements LockHolder {
     if (this.#connection.leader === undefined) this.#lock.release(this);
   }
 
-  #state(): SessionState {
+  get state(): SessionState {
     const { phase, readIndex, direct, transaction } = this.#connection;
     const { changes, lastInsertRowid } = this.#connection.save();
     return {
