@@ -52,9 +52,20 @@ it("RN-9 a server has 10 minutes to start, doubled after each expiry, and then 6
   expect(state.isExcluded).toBe(true);
   for (const down of [HUNG, SILENT, { ...SERVING, checkFailure: "status 500" }]) {
     observe(SERVING, 1);
+    observe(down, 1);
     expect(observe(down)).toBe(60);
   }
   expect(observe(SILENT)).toBe(600);
+});
+
+it("RN-9 the hang timeout runs from the first failed observation, so one restarts nothing", () => {
+  const { observe } = member(true, { hangTimeoutMs: 1_000 });
+  const failing = { ...SERVING, checkFailure: "status 500" };
+  for (let round = 0; round < 3; round += 1) {
+    observe(SERVING, 1);
+    expect(observe(failing, 1)).toBeUndefined();
+  }
+  expect(observe(failing)).toBe(1);
 });
 
 it("RN-9 a wait for the database, and a defect at the path, restart nothing", () => {
@@ -73,6 +84,7 @@ it("RN-9 a worker is restarted only on request, and a server unless that is off"
   const afterService = (listener: string, settings: object) => {
     const { observe } = member(true, settings);
     observe({ ...SERVING, listener }, 1);
+    observe({ ...HUNG, listener }, 1);
     return observe({ ...HUNG, listener });
   };
   expect(afterService("none", { port: undefined })).toBeUndefined();

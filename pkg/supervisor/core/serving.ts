@@ -53,12 +53,15 @@ export function recordObservation(
   // A stall of this process is not the instance's time.
   const elapsedMs = Math.min(nowMs - progress.seenAtMs, 2 * limits.observation.intervalMsMax);
   const reason = notServing(seen, options);
+  // The instance may have served until just now, and a timeout must not expire early.
+  const wasServing = progress.seen !== undefined && !notServing(progress.seen, options);
   progress.seen = seen;
   progress.seenAtMs = nowMs;
   progress.ageMs += elapsedMs;
   if (seen.listener === "own") recordListener(step, progress);
   if (reason === undefined) recordService(step, progress, elapsedMs);
-  else if (reason.kind !== "path" && rules.countsAsDown(seen)) progress.downMs += elapsedMs;
+  else if (!wasServing && reason.kind !== "path" && rules.countsAsDown(seen))
+    progress.downMs += elapsedMs;
   const isWorker = !isServer(step, progress);
   const isProven =
     reason === undefined

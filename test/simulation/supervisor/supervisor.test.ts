@@ -25,6 +25,10 @@ it.each(LAYOUTS)(
   },
 );
 
+it("RN-9 a hang just before an observation has its whole timeout", async () => {
+  expect(await runSeed("primary region", 6, "suspension")).toEqual([]);
+});
+
 it.each([
   {
     title: "writes without a term",
