@@ -5,6 +5,7 @@ import path from "node:path";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { silentLogger } from "../../../pkg/runtime/logger.js";
 import type { SqlStatement } from "../../../pkg/sqlite/api/types.js";
+import { libraryVersion } from "../../../pkg/sqlite/file/connection.js";
 import {
   type CommandBody,
   commandHeader,
@@ -20,7 +21,7 @@ import type { WriterCallbacks } from "../../../pkg/sqlite/writer/callbacks.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
 import type { PlainCommand } from "../../contract/entries.js";
 
-const HEADER = commandHeader(Buffer.alloc(16, 7), "3.53.2");
+const HEADER = commandHeader(Buffer.alloc(16, 7), libraryVersion());
 
 export function command(body: CommandBody, chunk?: Uint8Array): PlainCommand {
   return { type: SQLITE_COMMAND, data: encodeCommand(HEADER, body, chunk) };
