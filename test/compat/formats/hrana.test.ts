@@ -4,8 +4,11 @@ import { RequestIds } from "../../../pkg/hrana/request-ids.js";
 import { withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
 import { Entries } from "../../contract/entries.js";
-import { command, Replica } from "../../support/sqlite/replica.js";
+import { commandsOf, Replica } from "../../support/sqlite/replica.js";
 import { expectFixture } from "./fixture.js";
+
+// A command contains the version of SQLite, so the fixture needs a fixed one.
+const { command } = commandsOf("3.53.2");
 
 it("pins batons, derived request ids and client flags, which need level 10", () => {
   const replica = new Replica();

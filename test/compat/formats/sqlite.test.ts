@@ -10,9 +10,12 @@ import { UTC } from "../../../pkg/sqlite/format/time-zone.js";
 import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../support/sqlite/replica.js";
+import { commandsOf, outcomeOf, Replica } from "../../support/sqlite/replica.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 import { type Cases, expectFixture } from "./fixture.js";
+
+// A command contains the version of SQLite, so the fixtures need a fixed one.
+const { command, sqlCommand } = commandsOf("3.53.2");
 
 it("pins the commands, results, internal tables and checksums of openSqlite", async () => {
   const replica = new Replica();

@@ -21,18 +21,22 @@ import type { WriterCallbacks } from "../../../pkg/sqlite/writer/callbacks.js";
 import { Writer } from "../../../pkg/sqlite/writer/writer.js";
 import type { PlainCommand } from "../../contract/entries.js";
 
-const HEADER = commandHeader(Buffer.alloc(16, 7), libraryVersion());
-
-export function command(body: CommandBody, chunk?: Uint8Array): PlainCommand {
-  return { type: SQLITE_COMMAND, data: encodeCommand(HEADER, body, chunk) };
+/** Builds commands as a node with that version of SQLite does. */
+export function commandsOf(sqliteVersion: string) {
+  const header = commandHeader(Buffer.alloc(16, 7), sqliteVersion);
+  const command = (body: CommandBody, chunk?: Uint8Array): PlainCommand => ({
+    type: SQLITE_COMMAND,
+    data: encodeCommand(header, body, chunk),
+  });
+  const sqlCommand = (...batch: readonly (SqlStatement | string)[]): PlainCommand =>
+    command([
+      "sql",
+      batch.map((one) => (typeof one === "string" ? [one, []] : [one.sql, one.params ?? []])),
+    ]);
+  return { command, sqlCommand };
 }
 
-export function sqlCommand(...batch: readonly (SqlStatement | string)[]): PlainCommand {
-  return command([
-    "sql",
-    batch.map((one) => (typeof one === "string" ? [one, []] : [one.sql, one.params ?? []])),
-  ]);
-}
+export const { command, sqlCommand } = commandsOf(libraryVersion());
 
 /** A result in the form of `Oracle.run`. */
 export function outcomeOf(result: ApplyResult): unknown {
