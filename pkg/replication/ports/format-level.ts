@@ -30,7 +30,7 @@ export const VERSIONS_LEVEL = 8;
 export const APPLY_CHECKS_LEVEL = 9;
 
 /** The highest level that this version can apply. New clusters start at it. */
-export const LEVEL_NEWEST: number = 13;
+export const LEVEL_NEWEST: number = 14;
 
 /** Makes the leader negotiate a new cluster's level and the application's version at once. */
 export const RAISE_VERSION_ACTION = "raise version";
