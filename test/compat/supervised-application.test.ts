@@ -1,6 +1,7 @@
 /** An application under `run`, with the data and the members of a release. */
 
-import { cpSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { cpSync, lstatSync, readdirSync, readFileSync, readlinkSync, rmSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
@@ -31,7 +32,8 @@ async function nornicctl(machine: Machine, ...args: string[]): Promise<string> {
   return program.lines.join("\n");
 }
 
-describe.each(releasesFrom("d287e9c5"))("the data of `run` of %s opens intact", (release) => {
+describe("the data of `run` of d287e9c5 opens intact", () => {
+  const release = "d287e9c5";
   const expected = releasedJson(release, "run");
 
   async function expectExport(machine: Machine): Promise<void> {
@@ -82,12 +84,53 @@ describe.each(releasesFrom("d287e9c5"))("the data of `run` of %s opens intact", 
   });
 });
 
+describe.each(releasesFrom("f225e28f"))("the application's files of %s are intact", (release) => {
+  const settings = { NORNICDB_FILES: "files" };
+  const reader = `const rows = (file, table) =>
+      require("better-sqlite3")(file).prepare("SELECT * FROM " + table).all();
+    console.log(JSON.stringify({ uploads: rows("app.db", "uploads"), queue: rows("files/queue.db", "jobs") }));`;
+
+  function describeFile(file: string): string {
+    const stat = lstatSync(file);
+    if (stat.isDirectory()) return "directory";
+    if (stat.isSymbolicLink()) return readlinkSync(file);
+    const hash = createHash("sha1").update(readFileSync(file)).digest("hex");
+    return `${(stat.mode & 0o777).toString(8)} ${hash}`;
+  }
+
+  async function expectFiles(machine: Machine): Promise<void> {
+    const run = machine.run(["node", "-e", reader]);
+    expect(await run.exited, run.err).toBe(0);
+    const files = readdirSync(machine.at("files"), { recursive: true, encoding: "utf8" })
+      .filter((name) => name !== ".nornic-lock" && !name.startsWith("queue.db"))
+      .sort()
+      .map((name) => [name, describeFile(machine.at(`files/${name}`))]);
+    expect({ ...JSON.parse(run.lines[0]), files }).toEqual(releasedJson(release, "files"));
+  }
+
+  it.each(["with", "without"])("in a killed member's directory, %s its copy", async (copy) => {
+    const machine = new Machine(settings);
+    unpackReleased(release, "files", machine.directory);
+    if (copy === "without") rmSync(machine.at("files"), { recursive: true });
+    await expectFiles(machine);
+  });
+
+  it("after a restore", async () => {
+    const machine = new Machine(settings);
+    const backup = unpackReleased(release, "files-backup", scratchDirectory());
+    await nornicctl(machine, "restore", "--from", `file://${backup}`);
+    await expectFiles(machine);
+  });
+});
+
 it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
   ...requires("history"),
   timeout: 240_000,
 }, async () => {
-  const folder = PREVIOUS_RELEASE === "d287e9c5" ? "testing" : "nornic-replication";
-  const released = path.join(await buildReleased(PREVIOUS_RELEASE), `../../${folder}/main.js`);
+  const released = path.join(
+    await buildReleased(PREVIOUS_RELEASE),
+    "../../nornic-replication/main.js",
+  );
   const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
   const start = (machine: Machine, program: string) =>
     machine.runs.push(machine.node([program, "run", "--", ...LEDGER]));

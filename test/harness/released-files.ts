@@ -4,7 +4,7 @@ import path from "node:path";
 import { gunzipSync } from "node:zlib";
 import { ROOT } from "./nornicd.js";
 
-/** Commits whose stores and interfaces every later version supports. */
+/** Commits whose stored data every later version opens. */
 export const RELEASES = [
   "cd62eb7",
   "12f5ee3",
@@ -14,6 +14,7 @@ export const RELEASES = [
   "5328f304",
   "2ebc1935",
   "d287e9c5",
+  "f225e28f",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -30,6 +31,7 @@ export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
   "5328f304": 10,
   "2ebc1935": 11,
   d287e9c5: 12,
+  f225e28f: 13,
 };
 
 export const releasesFrom = (first: Release): readonly Release[] =>
