@@ -26,10 +26,11 @@ function unreachable(): Error {
 Socket.prototype.connect = function (this: Socket, ...args: unknown[]): Socket {
   // `net.connect` passes its arguments as one array.
   const { host, port } = Object(args.flat()[0]);
-  if (directory !== undefined && host === "127.0.0.1") {
-    const file = path.join(directory, String(port));
-    if (existsSync(file)) return this.destroy(unreachable());
-    gate(this, file);
-  }
-  return Reflect.apply(connect, this, args);
+  if (directory === undefined || host !== "127.0.0.1") return Reflect.apply(connect, this, args);
+  const file = path.join(directory, String(port));
+  if (existsSync(file)) return this.destroy(unreachable());
+  Reflect.apply(connect, this, args);
+  // `connect` resets the socket's `write`, so the gate must follow it.
+  gate(this, file);
+  return this;
 };

@@ -117,6 +117,28 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   });
 });
 
+it("no write crosses a cut in either direction, and its conflict is listed once heal returns", async () => {
+  const dataDir = path.join(folder, "cut");
+  const ports = (await freePorts(2)).join();
+  const args = ["--data-dir", dataDir, "--mode", "multi_region", ...FREE, "--cluster-port", ports];
+  const cluster = await start(args);
+  await until("it is ready", async () => cluster.out().includes("the cluster is ready"));
+  const regions = cluster.out().match(/(?<=^(?:eu|us)\d* )http:\S+$/gm);
+  expect(regions).toHaveLength(2);
+  for (let round = 0; round < scaled(4, 20); round += 1) {
+    // Only one region has dialled the connection, so each must write first.
+    const [first, second] = round % 2 ? regions : regions.toReversed();
+    const write = (url) => httpRequest(`${url}/nodes/n${round}`, "PUT", { properties: { url } });
+    await control(dataDir, "cut", "eu", "us");
+    expect((await write(first)).status).toBe(201);
+    await control(dataDir, "status");
+    expect((await write(second)).status, "the node exists already").toBe(201);
+    await control(dataDir, "heal");
+    for (const url of regions)
+      expect((await httpRequest(`${url}/admin/conflicts`)).text).toContain(`"n:n${round}"`);
+  }
+});
+
 it("each node of the local cluster serves SQL on its own port", async () => {
   const ports = (await freePorts(2)).join();
   const args = ["--data-dir", path.join(folder, "sql"), "--nodes", "2", ...FREE];
