@@ -1,5 +1,6 @@
 import { once, stringifyJson } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";
+import { printable } from "../../pkg/base/printable.js";
 import { readText } from "../../pkg/config/read-text.js";
 import {
   ADMIN_COMMANDS,
@@ -21,7 +22,6 @@ import {
 import { Failure } from "./failure.js";
 import { type RequestOptions, requestAt } from "./http-request.js";
 import { pathSegment } from "./path-segment.js";
-import { printable } from "./printable.js";
 
 /** Default request timeout; after it the node counts as unreachable. */
 const REQUEST_TIMEOUT_MS = 10_000;

@@ -8,6 +8,7 @@
 
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { stringifyJson } from "../../pkg/base/index.js";
+import { printableLines } from "../../pkg/base/printable.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { Client, type ClientOptions } from "./client.js";
@@ -53,7 +54,6 @@ import { type Failure, toFailure, usageError } from "./failure.js";
 import { groupHelpByTask } from "./help-groups.js";
 import type { Io } from "./io.js";
 import type { CommandResult, Print } from "./output.js";
-import { printableLines } from "./printable.js";
 import type { SettingsOptions } from "./settings.js";
 import type { CypherOptions } from "./shell/cypher/command.js";
 import { FORMATS } from "./shell/printers.js";

@@ -1,9 +1,9 @@
 import { type NodeSummary, summaryText } from "../../../pkg/base/caption.js";
 import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
+import { printable } from "../../../pkg/base/printable.js";
 import type { Client, Json } from "../client.js";
 import { type Failure, usageError } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
-import { printable } from "../printable.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 
 const HEAD = ["id", "entity", "field", "kind", "winner", "losers"];

@@ -1,9 +1,9 @@
+import { printableLines } from "../../../pkg/base/printable.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import type { Io } from "../io.js";
 import type { CommandResult } from "../output.js";
-import { printableLines } from "../printable.js";
 import { list, show } from "../response-fields.js";
 import { stateText } from "./salvage.js";
 

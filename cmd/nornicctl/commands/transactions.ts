@@ -1,7 +1,7 @@
+import { printable } from "../../../pkg/base/printable.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
 import { pathSegment } from "../path-segment.js";
-import { printable } from "../printable.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
 
 const PATH = "/admin/transactions";

@@ -1,5 +1,5 @@
 import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
-import { printableLines } from "../printable.js";
+import { printableLines } from "../../../pkg/base/printable.js";
 import { TableRenderer } from "./table.js";
 import { valueJson, valueText } from "./values.js";
 

@@ -1,4 +1,4 @@
-import { printable } from "../printable.js";
+import { printable } from "../../../pkg/base/printable.js";
 
 /** A table that would need narrower columns is printed as a list. */
 const COLUMN_WIDTH_MIN = 5;

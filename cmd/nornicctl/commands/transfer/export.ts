@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
+import { printableLines } from "../../../../pkg/base/printable.js";
 import { exportData } from "../../../../pkg/database/transfer/export/export-data.js";
 import type {
   Database,
@@ -14,7 +15,6 @@ import { requireGraph } from "../../graph-only.js";
 import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
-import { printableLines } from "../../printable.js";
 import { parseParameter } from "../../shell/cypher/parameters.js";
 import { checkArguments } from "../../shell/input-encoding.js";
 import { exportSqlite } from "./export-sqlite.js";

@@ -1,4 +1,5 @@
 import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
+import { printableLines } from "../../../../pkg/base/printable.js";
 import {
   CypherStatementSplitter,
   type ShellInput,
@@ -13,7 +14,6 @@ import {
 import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { table } from "../../output.js";
-import { printableLines } from "../../printable.js";
 import { ShellSession, unknownCommand } from "../commands.js";
 import { scriptLines } from "../input-encoding.js";
 import { FORMATS, type Format, printerOf } from "../printers.js";

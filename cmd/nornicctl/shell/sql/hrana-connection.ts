@@ -1,7 +1,7 @@
+import { printableLines } from "../../../../pkg/base/printable.js";
 import { EXIT } from "../../../exit-codes.js";
 import { type Client, hintFor, textOf } from "../../client.js";
 import { Failure } from "../../failure.js";
-import { printableLines } from "../../printable.js";
 import type { ShellConnection } from "./dialect.js";
 import type { ResultSink } from "./sql-connection.js";
 
