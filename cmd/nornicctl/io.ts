@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import type { ReadStream, WriteStream } from "node:tty";
+import { printable, printableText } from "../../pkg/base/printable.js";
 import { EXIT } from "../exit-codes.js";
 
 export interface Terminal {
@@ -10,7 +11,7 @@ export interface Terminal {
 /** The environment and standard streams of a subcommand; tests substitute their own. */
 export interface Io {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** Writes to standard output. */
+  /** Writes to standard output. A terminal gets control characters escaped. */
   out(text: string): void;
   /** Writes binary output with backpressure. Undefined if standard output is a terminal. */
   readonly outBytes?: ((bytes: Uint8Array) => Promise<void>) | undefined;
@@ -50,7 +51,7 @@ export function processIo(): Io {
     terminal: stdin.isTTY && stdout.isTTY ? { input: stdin, output: stdout } : undefined,
     out: (text) => {
       clearProgress();
-      process.stdout.write(text);
+      stdout.write(stdout.isTTY ? printableText(text) : text);
     },
     outBytes: stdout.isTTY
       ? undefined
@@ -62,12 +63,12 @@ export function processIo(): Io {
         },
     err: (text) => {
       clearProgress();
-      stderr.write(text);
+      stderr.write(printableText(text));
     },
     progress: (text) => {
       if (!stderr.isTTY) return;
       clearProgress();
-      const line = text.slice(0, (stderr.columns ?? 80) - 1);
+      const line = printable(text).slice(0, (stderr.columns ?? 80) - 1);
       stderr.write(line);
       progressChars = line.length;
     },

@@ -1,3 +1,4 @@
+import { printable } from "../../pkg/base/printable.js";
 import type { Config } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
@@ -27,7 +28,7 @@ const CLOSE_TIMEOUT_MS = 10_000;
 /** The node's default logger omits starts, and prints each warning only once. */
 const PLAIN_LOGGER: Logger = {
   log: (_level, event, message) =>
-    writeStandardError(`nornic-replication: [${event}] ${message}\n`),
+    writeStandardError(`nornic-replication: [${event}] ${printable(message)}\n`),
   child: () => PLAIN_LOGGER,
 };
 

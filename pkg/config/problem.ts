@@ -1,3 +1,5 @@
+import { printableText } from "../base/printable.js";
+
 /** One configuration problem, described well enough to fix it without the manual. */
 export interface Problem {
   /** The setting as the user spelled it: a variable, a flag, or a key in the file. */
@@ -31,5 +33,7 @@ export class MachineNotListedError extends ConfigError {}
 
 /** Formats one line per problem, without secrets. */
 export function renderProblems(problems: readonly Problem[]): string {
-  return problems.map((problem) => `${problem.setting}: ${problem.sentence}`).join("\n");
+  return problems
+    .map((problem) => printableText(`${problem.setting}: ${problem.sentence}`))
+    .join("\n");
 }

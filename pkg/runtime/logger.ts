@@ -1,3 +1,5 @@
+import { printable, printableJson, printableText } from "../base/printable.js";
+
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 /** The structured fields of a log line; never payloads, secrets or user data. */
@@ -58,22 +60,34 @@ export function toLogger(given: AnyLogger | undefined): Logger | undefined {
 function fromLevelLogger(sink: LevelLogger): Logger {
   return {
     log: (level, event, message, { level: formatLevel, ...fields } = {}) =>
-      sink[level]({ ...fields, level_: formatLevel, event }, message),
+      sink[level]({ ...fields, level_: formatLevel, event }, printable(message)),
     child: (fields) => fromLevelLogger(sink.child(fields)),
   };
 }
 
 function fromConsole(sink: ConsoleLogger): Logger {
   return withChildren((level, event, message, fields) => {
-    if (level !== "debug") sink[level](message, { event, ...fields });
+    if (level !== "debug") sink[level](message, { event, ...printableFields(fields) });
   });
+}
+
+/** `console` escapes control characters in an object, but not bidirectional ones. */
+function printableFields(fields: LogFields = {}): LogFields {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => [
+      name,
+      typeof value === "string" ? printableText(value) : value,
+    ]),
+  );
 }
 
 /** NestJS prints a second argument as a line of its own, or takes it for the context. */
 function fromTextLogger(sink: TextLogger): Logger {
   return withChildren((level, event, message, fields) => {
     if (level === "debug") return;
-    sink[level === "info" ? "log" : level](`${message} ${JSON.stringify({ event, ...fields })}`);
+    sink[level === "info" ? "log" : level](
+      `${message} ${printableJson(JSON.stringify({ event, ...fields }))}`,
+    );
   });
 }
 
@@ -86,7 +100,8 @@ function fromWinston(sink: WinstonLogger): Logger {
 
 function withChildren(log: Logger["log"], inherited: LogFields = {}): Logger {
   return {
-    log: (level, event, message, fields) => log(level, event, message, { ...inherited, ...fields }),
+    log: (level, event, message, fields) =>
+      log(level, event, printable(message), { ...inherited, ...fields }),
     child: (fields) => withChildren(log, { ...inherited, ...fields }),
   };
 }

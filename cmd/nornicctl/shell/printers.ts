@@ -1,5 +1,5 @@
 import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
-import { printableLines } from "../../../pkg/base/printable.js";
+import { printableJson, printableLines } from "../../../pkg/base/printable.js";
 import { TableRenderer } from "./table.js";
 import { valueJson, valueText } from "./values.js";
 
@@ -61,7 +61,7 @@ function jsonPrinter({ columns, out }: PrinterOptions): Printer {
   return {
     row: (values) => {
       const row = Object.fromEntries(columns.map((name, at) => [name, valueJson(values[at])]));
-      out(`${before}${stringifyJson(row)}`);
+      out(`${before}${printableJson(stringifyJson(row))}`);
       before = ",\n";
     },
     end: () => out(before === "[" ? "[]\n" : "]\n"),

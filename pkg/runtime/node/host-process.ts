@@ -2,6 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { constants } from "node:os";
+import { printableText } from "../../base/printable.js";
 
 /** The signals that end a process without a handler, except for those of faults and the profiler. */
 const ENDING_SIGNALS: readonly NodeJS.Signals[] = [
@@ -97,7 +98,7 @@ export function processStartMs(): number {
 /** Writes at once, also while the event loop is blocked or the process exits. */
 export function writeStandardError(text: string): void {
   try {
-    writeSync(2, text);
+    writeSync(2, printableText(text));
   } catch {
     // A closed or full pipe must not fail the application.
   }

@@ -1,4 +1,5 @@
 import { pino } from "pino";
+import { printable, printableJson } from "../../base/printable.js";
 import type { LogFields, Logger, LogLevel } from "../logger.js";
 
 /** Receives one complete log line per call. */
@@ -79,7 +80,7 @@ const RESERVED = new Set(["ts", "level", "event", "msg"]);
 
 function destinationOf({ destination, format }: PinoLoggerOptions): LogDestination {
   const sink = destination ?? standardError();
-  return format === undefined ? sink : { write: (line) => sink.write(format(line)) };
+  return { write: (line) => sink.write((format ?? printableJson)(line)) };
 }
 
 /** The human-readable log format. Imported on demand, because most servers log JSON. */
@@ -87,11 +88,15 @@ export async function prettyFormat(options: {
   readonly colors: boolean;
 }): Promise<(line: string) => string> {
   const { default: pretty } = await import("pino-pretty");
-  return pretty.prettyFactory({
+  const format = pretty.prettyFactory({
     colorize: options.colors,
     timestampKey: "ts",
     translateTime: "SYS:HH:MM:ss.l",
   });
+  return (line) =>
+    format(
+      JSON.parse(line, (_key, value) => (typeof value === "string" ? printable(value) : value)),
+    );
 }
 
 function standardError(): LogDestination {

@@ -1,3 +1,4 @@
+import { printable, printableJson } from "../../base/printable.js";
 import type { Logger } from "../index.js";
 
 /** Warnings about the arguments and settings that the application passed. */
@@ -67,10 +68,11 @@ export function warningLogger(
     return true;
   };
   const logger: Logger = {
-    log: (level, code, message, fields = {}) => {
+    log: (level, code, text, fields = {}) => {
+      const message = printable(text);
       if (fields.audit === true && fields.protocol !== "library") {
-        const line = { ts: new Date().toISOString(), level, event: code, msg: message, ...fields };
-        process.stderr.write(`${JSON.stringify(line)}\n`);
+        const line = { ts: new Date().toISOString(), level, event: code, msg: text, ...fields };
+        process.stderr.write(`${printableJson(JSON.stringify(line))}\n`);
       } else if (USAGE_EVENTS.includes(code)) emit(message, { type: "NornicWarning", code });
       else if (
         level === "error" ||
@@ -78,7 +80,7 @@ export function warningLogger(
       )
         emit(message, {
           code,
-          ...(Object.keys(fields).length > 0 && { detail: JSON.stringify(fields) }),
+          ...(Object.keys(fields).length > 0 && { detail: printableJson(JSON.stringify(fields)) }),
         });
     },
     child: () => logger,
