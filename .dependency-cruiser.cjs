@@ -29,7 +29,7 @@ function folderRule([folder, row]) {
 }
 
 const sharedWithConsole = [
-  "^pkg/base/(caption|redact-passwords)\\.ts$",
+  "^pkg/base/(caption|printable|redact-passwords|shell)\\.ts$",
   "^pkg/database/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
 ];
 
@@ -80,7 +80,7 @@ module.exports = {
       severity: "error",
       comment: "These files are bundled for browsers too.",
       from: { path: sharedWithConsole },
-      to: { pathNot: "node_modules/fastest-levenshtein/" },
+      to: { pathNot: ["node_modules/fastest-levenshtein/", ...sharedWithConsole] },
     },
     {
       name: "sqlite-does-not-import-crdt",

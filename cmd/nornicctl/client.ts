@@ -1,6 +1,7 @@
 import { once, stringifyJson } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";
 import { printable } from "../../pkg/base/printable.js";
+import { sh } from "../../pkg/base/shell.js";
 import { readText } from "../../pkg/config/read-text.js";
 import {
   ADMIN_COMMANDS,
@@ -339,7 +340,7 @@ function problemFailure(at: string, path: string, status: number, body: Json | u
   const { http } = Object(leader) as { readonly http?: unknown };
   const next =
     typeof http === "string"
-      ? `retry on the leader: --endpoint ${printable(http)}`
+      ? `retry on the leader: ${sh`--endpoint ${http}`}`
       : typeof hint === "string"
         ? printable(hint)
         : hintFor(code, isRetryable);

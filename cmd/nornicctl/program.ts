@@ -8,7 +8,8 @@
 
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { stringifyJson } from "../../pkg/base/index.js";
-import { printableLines } from "../../pkg/base/printable.js";
+import { printableJson, printableLines } from "../../pkg/base/printable.js";
+import { sh } from "../../pkg/base/shell.js";
 import { VERSION } from "../../pkg/base/version.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
 import { Client, type ClientOptions } from "./client.js";
@@ -80,7 +81,7 @@ export async function runProgram(args: readonly string[], io: Io): Promise<ExitC
   let exit: ExitCode = EXIT.ok;
   const print: Print = (result) => {
     const write = result.toStderr ? io.err : io.out;
-    write(json ? `${stringifyJson(result.json)}\n` : printableLines(result.text));
+    write(json ? `${printableJson(stringifyJson(result.json))}\n` : printableLines(result.text));
     exit = result.exit;
   };
   const program = buildProgram(io, print);
@@ -101,7 +102,7 @@ function failureText({ code, message, next }: Failure): string {
 }
 
 function failureJson({ code, message, next, exit }: Failure): string {
-  return `${JSON.stringify({ error: { code, cause: message, next, exit } })}\n`;
+  return `${printableJson(JSON.stringify({ error: { code, cause: message, next, exit } }))}\n`;
 }
 
 function usage(error: CommanderError, program: Command, args: readonly string[]): Failure {
@@ -110,7 +111,7 @@ function usage(error: CommanderError, program: Command, args: readonly string[])
     ? `missing subcommand: ${subcommandsOf(program, args)}`
     : error.message.replace(/^error: /, "");
   const path = commandsOf(program, args).map((one) => one.name());
-  const next = ["nornicctl", ...path, "--help"].join(" ");
+  const next = sh`nornicctl ${[...path, "--help"]}`;
   return usageError(message, next, { cause: error });
 }
 

@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { sh } from "../../pkg/base/shell.js";
 import { useResource } from "../api/use-resource.js";
 import { useSession } from "../app/session.js";
 import type { NodeState } from "../app/use-node.js";
@@ -144,11 +145,11 @@ function FileItem({ file, confirm, onChange }: FileProps) {
 }
 
 function ReviewNotice({ id, recovery }: SalvageFile) {
-  const command = recovery === "script" ? `script ${id}` : `replay ${id} --force`;
+  const command = recovery === "script" ? ["script", id] : ["replay", id, "--force"];
   return (
     <Notice tone="warn">
       These writes may contain ids that the new primary has since assigned to something else. Review
-      them, and recover them with <code>nornicctl salvage {command}</code>.
+      them, and recover them with <code>{sh`nornicctl salvage ${command}`}</code>.
     </Notice>
   );
 }

@@ -1,5 +1,6 @@
 /** Finds the writes that only a superseded history of the backup has. Pure. */
 
+import { sh } from "../base/shell.js";
 import {
   compareHistories,
   type History as LogHistory,
@@ -59,5 +60,5 @@ function rolledBackAtMs({ log }: History, kept: LogHistory, firstLost: number): 
 }
 
 export function leftBehindText({ timeline, first, last }: LeftBehind): string {
-  return `the superseded timeline ${timeline} has writes in the entries ${first} to ${last}, which are not in the current history; to read them, run nornicctl restore --timeline ${timeline} into another directory, and to end this warning, nornicctl backup dismiss --timeline ${timeline}`;
+  return `the superseded timeline ${timeline} has writes in the entries ${first} to ${last}, which are not in the current history; to read them, run ${sh`nornicctl restore --timeline ${timeline}`} into another directory, and to end this warning, ${sh`nornicctl backup dismiss --timeline ${timeline}`}`;
 }

@@ -1,5 +1,6 @@
 import envVar from "env-var";
 import { isMisspelling, nearestName } from "../base/nearest.js";
+import { sh } from "../base/shell.js";
 import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
@@ -166,8 +167,8 @@ function setupHints(mode: string, { given }: Sources, { env }: LoadOptions): rea
   // npm sets this variable for the scripts of a checkout, such as `npm start`.
   const isCheckout = env?.npm_package_name === "nornic-replication";
   const launcher = isCheckout
-    ? `npm run cluster -- --mode ${mode}`
-    : `npx nornic-replication cluster --mode ${mode} [SCRIPT]`;
+    ? sh`npm run cluster -- --mode ${mode}`
+    : `${sh`npx nornic-replication cluster --mode ${mode}`} [SCRIPT]`;
   return [
     `to try ${mode} on one machine, run: ${launcher}`,
     `to deploy it, set ${environmentName(peers)} and the settings below; see docs/operations/deploy.md`,

@@ -1,5 +1,6 @@
 /** Finds a node's own entry in a peer list that all machines share (rule CF-31). */
 
+import { sh } from "../base/shell.js";
 import { formatHostPort, isLoopback, type PeerAddress } from "./address.js";
 import { environmentName as name, type SettingName, type Values } from "./settings.js";
 
@@ -105,7 +106,7 @@ function entryOfMachine(
   // Debian's installer maps a machine's own name to 127.0.1.1.
   if (peers.length > 1 && !hasBindAddress && isLoopback(own.addresses[0] ?? own.host)) {
     const wildcard = formatHostPort({ host: "0.0.0.0", port: own.port });
-    const remedy = `correct the entry or /etc/hosts, or set ${name("cluster.bind_addr")}=${wildcard}`;
+    const remedy = `correct the entry or /etc/hosts, or set ${sh`${name("cluster.bind_addr")}=${wildcard}`}`;
     const cause = `${describe(own)}, a loopback address, at which the other machines cannot connect`;
     return { sentence: `${cause}; ${remedy}` };
   }

@@ -1,4 +1,5 @@
 import { type NodeId, parseNodeId } from "../base/index.js";
+import { sh } from "../base/shell.js";
 import { ReplicationError } from "../replication/errors.js";
 import { readFile, replaceFile } from "../runtime/files.js";
 import type { FileSystem, Random } from "../runtime/index.js";
@@ -117,7 +118,7 @@ function confirm(
   if (wanted.nodeId !== null && wanted.nodeId !== stored.nodeId) {
     throw new ReplicationError(
       "INVALID",
-      `${path} belongs to node ${stored.nodeId}, but the configuration says ${wanted.nodeId}; set NORNICDB_CLUSTER_NODE_ID=${stored.nodeId}, or, to turn a standalone node into the first member of a raft cluster, set NORNICDB_CLUSTER_RAFT_BOOTSTRAP=once on every member and run here, with the new settings: nornicctl recover --yes`,
+      `${path} belongs to node ${stored.nodeId}, but the configuration says ${wanted.nodeId}; set ${sh`NORNICDB_CLUSTER_NODE_ID=${stored.nodeId}`}, or, to turn a standalone node into the first member of a raft cluster, set NORNICDB_CLUSTER_RAFT_BOOTSTRAP=once on every member and run here, with the new settings: nornicctl recover --yes`,
       {
         field: "NORNICDB_CLUSTER_NODE_ID",
         hint: "set it to the stored name, or use another data directory",

@@ -1,3 +1,4 @@
+import { sh } from "../base/shell.js";
 import { problemIf } from "../replication/health/catalogue.js";
 import { byCommand, type HealthProblem } from "../replication/health/problem.js";
 import { FILES_LEVEL } from "../sqlite/format/files.js";
@@ -20,7 +21,7 @@ export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings
     (line) => `upgrade every node, and run ${line}`,
   );
   const publish = {
-    text: `compare them (nornicctl files list --set-aside), and then run nornicctl files publish ${firstSet}, or delete that set`,
+    text: `compare them (nornicctl files list --set-aside), and then run ${sh`nornicctl files publish ${firstSet ?? "SET"}`}, or delete that set`,
   };
   return [
     ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),

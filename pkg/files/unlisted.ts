@@ -3,6 +3,7 @@
 import { fstatSync, readFileSync } from "node:fs";
 import { lstat, mkdir, opendir, writeFile } from "node:fs/promises";
 import path from "node:path";
+import { sh } from "../base/shell.js";
 import { replicatedFilesDirectory } from "../data-dir/layout.js";
 import { problemIf } from "../replication/health/catalogue.js";
 import type { HealthProblem } from "../replication/health/problem.js";
@@ -15,6 +16,11 @@ import { SIDE_FILES } from "./read-disk.js";
 
 /** Version control, caches, and the system's directories below a working directory of `/`. */
 const SKIPPED = /\/\.(git|cache)$|^\/(proc|sys|dev|run|tmp)$/;
+
+/** A list is split at commas and trimmed, takes `*` for a pattern, and has no control characters. */
+const UNLISTABLE = /[,*\p{Cc}]|\s$/u;
+/** A list would trim such a name, or refuse it as shell syntax, unless it begins with `./`. */
+const ODD_START = /^(?=[\s"'~$%])/;
 
 interface Finding {
   readonly file: string;
@@ -148,19 +154,32 @@ export class UnlistedFiles {
   }
 
   #cause(): string {
-    const names = this.#found.slice(0, FILE_LIMITS.namedMax).map(({ file }) => this.#show(file));
+    const names = this.#found
+      .slice(0, FILE_LIMITS.namedMax)
+      .map(({ file }) => sh`${this.#show(file)}`);
     const others = this.#found.length > names.length ? " and more" : "";
     return `the application has written ${names.join(", ")}${others}, which a failover would lose`;
   }
 
   #remedy(): string {
-    const covers = [...new Set(this.#found.map(({ cover }) => cover))];
+    const all = [...new Set(this.#found.map(({ cover }) => cover))];
+    const covers = all.filter((one) => !UNLISTABLE.test(this.#show(one)));
     const isOutermost = (one: string): boolean =>
       !covers.some((other) => other !== one && isInside(one, other));
-    const added = covers.filter(isOutermost).map((one) => this.#show(one));
+    const added = covers.filter(isOutermost).map((one) => this.#show(one).replace(ODD_START, "./"));
     const kept = this.#paths.roots.filter(({ absolute }) => isOutermost(absolute));
     const list = (names: readonly string[]): string => [...names, ...added].join();
-    return `set NORNICDB_FILES=${list(kept.map(({ name }) => name))} on every member, or for files that need not survive, NORNICDB_LOCAL_FILES=${list(this.#settings.local)}`;
+    const replicated = sh`NORNICDB_FILES=${list(kept.map(({ name }) => name))}`;
+    const local = sh`NORNICDB_LOCAL_FILES=${list(this.#settings.local)}`;
+    const unlistable = all.filter((one) => !covers.includes(one)).slice(0, FILE_LIMITS.namedMax);
+    return [
+      unlistable.length > 0 &&
+        `no list can name ${sh`${unlistable.map((one) => this.#show(one))}`}, so have the application use another name or a listed directory`,
+      added.length > 0 &&
+        `set ${replicated} on every member, or for files that need not survive, ${local}`,
+    ]
+      .filter(Boolean)
+      .join("; ");
   }
 }
 

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { LogIndex } from "../base/index.js";
+import { sh } from "../base/shell.js";
 import { type HardState, LogError } from "../replication/ports/index.js";
 import type { File, FileSystem } from "../runtime/index.js";
 import {
@@ -85,7 +86,7 @@ export function listSegments(fileSystem: FileSystem, directory: string): Segment
 }
 
 export function corruptLogError(segment: string, offset: number, reason: string): LogError {
-  const hint = `run nornicctl doctor for a recovery plan; as a last resort: nornicctl wal verify --cut ${segment}:${offset} (entries from there on are lost)`;
+  const hint = `run nornicctl doctor for a recovery plan; as a last resort: ${sh`nornicctl wal verify --cut ${segment}:${offset}`} (entries from there on are lost)`;
   return new LogError(
     "LOG_DAMAGED",
     `the log is corrupt in segment ${segment} at byte ${offset}: ${reason}`,

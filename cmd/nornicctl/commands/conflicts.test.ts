@@ -16,7 +16,7 @@ it("lists conflicts with their versions and the next page", async () => {
   const { exit, out } = await ctl("conflicts", "list", "--limit", "1", "--after", "n:a");
   expect(exit).toBe(0);
   expect(out).toContain(`${ID}  n:a/b   property:x  value  us (see show)  eu (deleted)\n`);
-  expect(out).toContain("next page: --after 'n:a/b'\n");
+  expect(out).toContain("next page: --after n:a/b\n");
   await ctl("conflicts", "list", "--ended");
   expect(requests.map(([, url]) => url)).toEqual([
     "/admin/conflicts?state=open&after=n%3Aa&limit=1",

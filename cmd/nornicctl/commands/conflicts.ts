@@ -1,6 +1,7 @@
 import { type NodeSummary, summaryText } from "../../../pkg/base/caption.js";
 import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
 import { printable } from "../../../pkg/base/printable.js";
+import { sh } from "../../../pkg/base/shell.js";
 import type { Client, Json } from "../client.js";
 import { type Failure, usageError } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
@@ -21,7 +22,7 @@ export async function conflictList(client: Client, options: ListOptions): Promis
   const body = await client.admin("list conflicts", { state, after, limit });
   if (!Array.isArray(body.conflicts)) throw unexpected(client, "/admin/conflicts");
   const conflicts = list(body.conflicts);
-  const more = body.after === undefined ? "" : `next page: --after ${quoted(body.after)}\n`;
+  const more = body.after === undefined ? "" : `next page: ${sh`--after ${String(body.after)}`}\n`;
   const nothing = ended ? "no recently resolved conflicts\n" : "no conflicts\n";
   const text = (conflicts.length === 0 ? nothing : table([HEAD, ...conflicts.map(row)])) + more;
   return responseResult(client, body, text);
@@ -111,13 +112,13 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
     if (origin === undefined)
-      throw invalidChoice(`--loser ${loser}: expected REGION:NUMBER, such as eu:2`);
+      throw invalidChoice(`${sh`--loser ${loser}`}: expected REGION:NUMBER, such as eu:2`);
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
     if (keep !== "winner" && keep !== "loser")
       throw invalidChoice(
-        `--keep ${keep}: expected winner or loser; to choose one of several losers use --loser REGION:NUMBER`,
+        `${sh`--keep ${keep}`}: expected winner or loser; to choose one of several losers use --loser REGION:NUMBER`,
       );
     return { keep };
   }
@@ -127,7 +128,7 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   try {
     return { value: JSON.parse(value as string) as unknown };
   } catch (cause) {
-    throw invalidChoice(`--value ${value}: not JSON; write 12 or '"text"'`, cause);
+    throw invalidChoice(`${sh`--value ${value as string}`}: not JSON; write 12 or '"text"'`, cause);
   }
 }
 
@@ -135,5 +136,3 @@ function invalidChoice(message: string, cause?: unknown): Failure {
   const next = "nornicctl conflicts show ID lists the conflicting versions";
   return usageError(message, next, { cause });
 }
-
-const quoted = (value: unknown) => `'${show(value)}'`;

@@ -1,3 +1,4 @@
+import { sh } from "../../../pkg/base/shell.js";
 import type { Client, Json } from "../client.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show } from "../response-fields.js";
@@ -20,8 +21,8 @@ export async function regionRejoin(client: Client, options: SourceOptions): Prom
     ? `region ${region} is copying ${from}, and accepts writes when it is done\n` +
       "its old data is kept on its leader: nornicctl set-aside list\n"
     : "nothing was changed\n" +
-      `next: to discard what only ${region} has: nornicctl region rejoin --from ${from} --yes\n` +
-      `  to discard what only ${from} has, in ${from}: nornicctl region rejoin --from ${region} --yes\n`;
+      `next: to discard what only ${region} has: ${sh`nornicctl region rejoin --from ${from} --yes`}\n` +
+      `  to discard what only ${from} has, in ${from}: ${sh`nornicctl region rejoin --from ${region} --yes`}\n`;
   return responseResult(client, result, sides + next);
 }
 

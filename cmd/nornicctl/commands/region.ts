@@ -1,3 +1,4 @@
+import { sh } from "../../../pkg/base/shell.js";
 import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, table } from "../output.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
@@ -91,7 +92,7 @@ export async function regionReadmit(client: Client, region: string): Promise<Com
   const result = await client.admin("readmit region", { region });
   const unconfirmed = (Array.isArray(result.unconfirmed) ? result.unconfirmed : []).map(
     (other) =>
-      `region ${show(other)} did not confirm; if it has given ${region} up too, in "${show(other)}", run nornicctl region readmit ${region}\n`,
+      `region ${show(other)} did not confirm; if it has given ${region} up too, in "${show(other)}", run ${sh`nornicctl region readmit ${region}`}\n`,
   );
   return responseResult(
     client,

@@ -1,4 +1,5 @@
 import { printableLines } from "../../../pkg/base/printable.js";
+import { sh } from "../../../pkg/base/shell.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
@@ -42,7 +43,7 @@ export async function salvageScript(client: Client, id: string, io: Io): Promise
   return {
     exit: gaps === "" ? EXIT.ok : EXIT.problemFound,
     json: { id, incomplete, state: page.state },
-    text: `${gaps}next: review the script, run it with nornicctl sql -f FILE or in your application, then: nornicctl salvage discard ${id}\n`,
+    text: `${gaps}next: review the script, run it with nornicctl sql -f FILE or in your application, then: ${sh`nornicctl salvage discard ${id}`}\n`,
     toStderr: true,
   };
 }
@@ -52,6 +53,6 @@ function requireSql({ recovery }: Json, id: string): void {
   const [cause, next] =
     recovery === undefined
       ? ["the node runs a release without salvage scripts", "upgrade the node; it keeps the file"]
-      : ["only the writes of a SQLite file form a script", `nornicctl salvage show ${id}`];
+      : ["only the writes of a SQLite file form a script", sh`nornicctl salvage show ${id}`];
   throw new Failure(EXIT.failed, "CONFLICT", cause, next);
 }

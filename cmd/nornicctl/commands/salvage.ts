@@ -1,4 +1,5 @@
 import { stringifyJson } from "../../../pkg/base/index.js";
+import { sh } from "../../../pkg/base/shell.js";
 import type { Client, Json } from "../client.js";
 import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
 import { list, responseResult, show, unexpected } from "../response-fields.js";
@@ -34,8 +35,7 @@ export function isPending({ pending, replayed_at }: Json): boolean {
 function nextText({ id, recovery, refused_count: refused }: Json): string {
   const result = refused ? `the replay has refused ${show(refused)} of its writes; ` : "";
   const review = recovery === "script" ? "script" : "show";
-  return `${show(id)} is pending: ${result}review it with nornicctl salvage ${review} ${show(id)}
-`;
+  return `${show(id)} is pending: ${result}review it with ${sh`nornicctl salvage ${review} ${show(id)}`}\n`;
 }
 
 /**
@@ -46,7 +46,7 @@ export function stateText({ id, state, compacted }: Json): string {
   if (compacted !== undefined)
     return `${show(id)} lacks the writes in ${show(compacted)} earlier entries, which were compacted; the data of this node's rejoin has their result: nornicctl set-aside list\n`;
   if (typeof state !== "string") return "";
-  const command = `nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
+  const command = sh`nornicctl snapshot restore ${state} --data-dir EMPTY_FOLDER`;
   return `${show(id)} lacks the earliest of these writes; this node's salvaged snapshot has them: ${command}\n`;
 }
 
@@ -102,7 +102,7 @@ function moreText(id: string, { more, after }: Json): string {
   if (more !== true) return "";
   if (typeof after !== "number")
     return "the list is truncated; the salvage file on the node has all writes\n";
-  return `next page: nornicctl salvage show ${id} --after ${after}\n`;
+  return `next page: ${sh`nornicctl salvage show ${id} --after ${after}`}\n`;
 }
 
 /** Exit 2 if the state machine rejects any of the replayed writes. */

@@ -1,3 +1,4 @@
+import { sh } from "../../../pkg/base/shell.js";
 import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
 import type { Client, Json } from "../client.js";
 import { ownReport } from "../health-reports.js";
@@ -69,7 +70,7 @@ function broadcastResult(
   const failed = list(result.failed);
   const lines = failed.map(
     ({ node, reason }) =>
-      `failed on ${show(node)}: ${show(reason)}\nnext: nornicctl failover ${subcommand}, once it is reachable\n`,
+      `failed on ${show(node)}: ${show(reason)}\nnext: ${sh`nornicctl failover ${subcommand}`}, once it is reachable\n`,
   );
   return responseResult(client, result, `${text}\n${lines.join("")}`, failed.length === 0);
 }

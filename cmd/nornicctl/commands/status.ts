@@ -1,4 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
+import { sh } from "../../../pkg/base/shell.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
 import {
   diagnosisText,
@@ -72,7 +73,7 @@ export async function status(client: Client): Promise<CommandResult> {
     conflicts ||
     (isHealthy
       ? ""
-      : `next: nornicctl ${own.divergence ? "verify" : "explain"}; for a recovery plan, nornicctl doctor on the node\n`);
+      : `next: ${sh`nornicctl ${own.divergence ? "verify" : "explain"}`}; for a recovery plan, nornicctl doctor on the node\n`);
   return {
     exit: isWorking ? EXIT.ok : EXIT.problemFound,
     json: {
@@ -208,7 +209,7 @@ function eventLabel(event: unknown): string {
 function causeText({ cause, epoch, entries, salvage }: Json): string {
   const more = [
     ...(entries === undefined ? [] : [`${show(entries)} entries`]),
-    ...(salvage === undefined ? [] : [`nornicctl salvage show ${show(salvage)}`]),
+    ...(salvage === undefined ? [] : [sh`nornicctl salvage show ${show(salvage)}`]),
   ];
   return `${[show(cause), ...more].join("; ")} (epoch ${show(epoch)})`;
 }

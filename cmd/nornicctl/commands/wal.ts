@@ -1,3 +1,4 @@
+import { sh } from "../../../pkg/base/shell.js";
 import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.js";
@@ -33,7 +34,7 @@ export function walVerify(directories: DataDirectories, io: Io): CommandResult {
     const next =
       kind === "torn"
         ? "the next start truncates it; no acknowledged write is known to be lost"
-        : `restore this node from its peers or a snapshot; failing that, copy the directory and run: nornicctl wal verify --cut ${segment}:${offset}`;
+        : `restore this node from its peers or a snapshot; failing that, copy the directory and run: ${sh`nornicctl wal verify --cut ${segment}:${offset}`}`;
     return `${kind}: ${segment} at byte ${offset}: ${reason}\nnext: ${next}\n`;
   });
   const isValid = info.state !== "damaged";
@@ -53,7 +54,7 @@ export async function walCut(
   const [, segment, digits] = /^([^:/\\]+):(\d{1,15})$/.exec(location) ?? [];
   if (segment === undefined || digits === undefined) {
     throw usageError(
-      `--cut ${JSON.stringify(location)}: expected SEGMENT:BYTE`,
+      `${sh`--cut ${location}`}: expected SEGMENT:BYTE`,
       "nornicctl wal verify shows the segment and offset",
     );
   }

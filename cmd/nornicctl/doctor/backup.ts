@@ -9,6 +9,7 @@ import { chooseHistory } from "../../../pkg/backup/recovery/target.js";
 import { Repository } from "../../../pkg/backup/repository.js";
 import { openStore } from "../../../pkg/backup/stores/open-store.js";
 import { gapWarnings, keyWarnings } from "../../../pkg/backup/warnings.js";
+import { sh } from "../../../pkg/base/shell.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemClock, systemTimers } from "../../../pkg/runtime/node/time.js";
@@ -87,9 +88,9 @@ function checkOwners({ dataDir }: Config, root: string): Finding[] {
     .map((path) => statSync(path, { throwIfNoEntry: false })?.uid)
     .find(Boolean);
   const directory = uid === undefined ? undefined : findDirectoryOfRoot(root);
-  if (directory === undefined) return [];
+  if (uid === undefined || directory === undefined) return [];
   const detail = `${directory} belongs to root, so user ${uid} cannot write the backup`;
-  return [{ name, status: "fail", detail, next: `chown -R ${uid} ${root}` }];
+  return [{ name, status: "fail", detail, next: sh`chown -R ${uid} ${root}` }];
 }
 
 function findDirectoryOfRoot(parent: string): string | undefined {

@@ -1,4 +1,6 @@
 import { statSync } from "node:fs";
+import { resolve } from "node:path";
+import { sh } from "../../../pkg/base/shell.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { directoriesIn } from "../../../pkg/data-dir/layout.js";
 import { readStartFailure, type StartFailure } from "../../../pkg/data-dir/start-failure.js";
@@ -30,13 +32,14 @@ export function checkOwner(config: Config): Finding[] {
   const directories = config.witness ? [config.dataDir] : [config.dataDir, config.cluster.dataDir];
   const directory = directories.find((one) => !mayWrite(user, nearestExistingDirectory(one)));
   if (directory === undefined) return [];
+  const absolute = resolve(directory);
   const role = failure === undefined ? "owns the secret files" : "runs the node";
   return [
     {
       name: "owner",
       status: failure === undefined ? "warn" : "fail",
       detail: `user ${user.uid}, who ${role}, cannot write ${directory}`,
-      next: `if that is the node's user: mkdir -p ${directory} && chown -R ${user.uid} ${directory}`,
+      next: `if that is the node's user: ${sh`mkdir -p ${absolute} && chown -R ${user.uid} ${absolute}`}`,
     },
   ];
 }

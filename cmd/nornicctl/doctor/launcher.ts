@@ -1,5 +1,6 @@
 import { existsSync, readdirSync } from "node:fs";
-import { extname, join } from "node:path";
+import { extname, join, resolve } from "node:path";
+import { sh } from "../../../pkg/base/shell.js";
 import type { LoadedConfig } from "../../../pkg/config/index.js";
 import { walDirectory } from "../../../pkg/data-dir/layout.js";
 import { directoriesOf } from "../settings.js";
@@ -15,7 +16,7 @@ export function checkLauncher(loaded: LoadedConfig): Finding[] {
     .filter((one) => extname(one) === ".env" && hasLog(one.slice(0, -".env".length)));
   if (file === undefined) return [];
   const detail = `${dataDir} holds the nodes of the launcher, and none was examined`;
-  const next = `examine each with its settings: env $(cat ${file}) npx nornicctl doctor`;
+  const next = `examine each with its settings: ${sh`(set -a; . ${resolve(file)}; npx nornicctl doctor)`}`;
   return [{ name: "launcher", status: "unknown", detail, next }];
 }
 

@@ -3,6 +3,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { sh } from "../../../pkg/base/shell.js";
 import { EXIT } from "../../exit-codes.js";
 import { type CommandLine, type Subcommand, UsageError } from "./command-line.js";
 import { findNodes, type RemoteNode } from "./control.js";
@@ -74,7 +75,8 @@ class RunningCluster {
     // nornicctl's default endpoint may have been one of the victims.
     const left = (await this.#nodes()).filter((node) => isRunning(node) && node.id !== WITNESS);
     const next = leaderOf(left, victims[0]?.region) ?? left[0];
-    if (next !== undefined) print(`nornicctl reaches ${next.id} with --endpoint ${next.url}`);
+    if (next !== undefined)
+      print(`nornicctl reaches ${next.id} with ${sh`--endpoint ${next.url}`}`);
   }
 
   async #awaitSuccessors(victims: readonly Node[]): Promise<void> {

@@ -2,6 +2,7 @@ import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "nod
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../pkg/base/message-of.js";
+import { sh } from "../../../pkg/base/shell.js";
 import { withPreload } from "../../run/preload-option.js";
 import { type Environment, LocalCluster, loopback } from "../launcher/index.js";
 import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.js";
@@ -58,11 +59,11 @@ export class Supervisor implements Controlled {
     });
   }
 
-  /** Writes each node's settings to `NODE.env`, for `nornicctl`. */
+  /** Writes each node's settings to `NODE.env`, which a shell reads for `nornicctl`. */
   writeSettings(defaults: Environment = {}): void {
     for (const { id } of this.#plan.nodes) {
       const settings = Object.entries({ ...defaults, ...this.#cluster.environmentOf(id) });
-      const text = settings.map((pair) => `${pair.join("=")}\n`).join("");
+      const text = settings.map(([name, value = ""]) => sh`${name}=${value}\n`).join("");
       writeFileSync(path.join(this.#plan.dataDir, `${id}.env`), text, { mode: 0o600 });
     }
   }

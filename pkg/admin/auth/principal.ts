@@ -1,3 +1,4 @@
+import { sh } from "../../base/shell.js";
 import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/index.js";
 
@@ -47,7 +48,7 @@ export function accessError(principal: Principal, required: Role): ReplicationEr
   if (role !== "none" && includesRole(role, required)) return undefined;
   if (stored?.roles.some((one) => includesRole(one, required))) return undefined;
   const held = role === "none" ? "no role" : `the role ${rolesOf(principal).join(" and ")}`;
-  const hint = `an administrator can run: nornicctl user role NAME --grant ${required}`;
+  const hint = `an administrator can run: ${sh`nornicctl user role NAME --grant ${required}`}`;
   return new ReplicationError(
     "FORBIDDEN",
     `${name} has ${held}; this request requires ${required}`,

@@ -3,6 +3,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
 import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.js";
+import { sh } from "../../base/shell.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { invalid } from "../invalid-field.js";
 import type { HttpLimits } from "./limits.js";
@@ -88,7 +89,7 @@ function parseBytes(
     throw invalid(
       "body",
       `must be encoded as UTF-8${named}`,
-      `convert it first: iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`,
+      `convert it first: ${sh`iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`}`,
     );
   }
   const read = bytes.toString("utf8");

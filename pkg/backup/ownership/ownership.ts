@@ -1,3 +1,4 @@
+import { sh } from "../../base/shell.js";
 import type { History as LogHistory, Relation } from "../../replication/history/index.js";
 import { supersededSide } from "../../replication/history/supersession.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
@@ -208,7 +209,7 @@ export class Ownership {
     const { url } = this.#deps.repository.store;
     const id = own.timelines.findLast((one) => one.id !== null)?.id;
     throw new NotOwner(
-      `this node's writes are not backed up, because the backup belongs to another history: ${cause}. Set another NORNICDB_BACKUP_URL, or stop the node and run nornicctl restore --force (nornicctl doctor names the steps for other members), or make this node's data the current history: nornicctl backup replace --from ${url} --with ${id}`,
+      `this node's writes are not backed up, because the backup belongs to another history: ${cause}. Set another NORNICDB_BACKUP_URL, or stop the node and run nornicctl restore --force (nornicctl doctor names the steps for other members), or make this node's data the current history: ${sh`nornicctl backup replace --from ${url} --with ${id ?? "TIMELINE"}`}`,
       id ?? undefined,
     );
   }

@@ -1,4 +1,5 @@
 import type { Position } from "../../base/index.js";
+import { sh } from "../../base/shell.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { commandOf, digestHash } from "../entry-codec.js";
 import { BackupError, corruptObject } from "../errors.js";
@@ -59,7 +60,7 @@ export async function replay(
     throw new BackupError(
       "BACKUP_CORRUPT",
       `after the backup object ${segment.name}, the data differs from what the leader had`,
-      `restore with the version that wrote the backup, or with --timeline ${plan.timeline} --position ${segment.first - 1}`,
+      `restore with the version that wrote the backup, or with ${sh`--timeline ${plan.timeline} --position ${segment.first - 1}`}`,
       { needsTarget: true },
     );
   }

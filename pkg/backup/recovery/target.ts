@@ -1,5 +1,6 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
+import { sh } from "../../base/shell.js";
 import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
 import { BackupError } from "../errors.js";
 import { BACKUP_LIMITS } from "../limits.js";
@@ -28,7 +29,7 @@ export function requireBackup({ histories, nested }: Catalog, url: string): Hist
   const base = url.replace(/\/$/, "");
   const hint =
     nested.length > 0
-      ? `each region has its own: ${nested.map((name) => `--from ${base}/${name}`).join(", or ")}`
+      ? `each region has its own: ${nested.map((name) => sh`--from ${base}/${name}`).join(", or ")}`
       : "pass the node's NORNICDB_BACKUP_URL with --from";
   throw new BackupError("BACKUP_MISSING", `there is no backup at ${url}`, hint, {
     needsTarget: true,
@@ -103,7 +104,7 @@ export async function resolvePosition(
   if (atMs <= end.timeMs) return end.index;
   throw targetError(
     `${iso(atMs)} is after the end of the backup, which may lack later writes: ${range}`,
-    `restore all of it with --timeline ${id} --position ${end.index}`,
+    `restore all of it with ${sh`--timeline ${id} --position ${end.index}`}`,
   );
 }
 

@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/message-of.js";
+import { sh } from "../../base/shell.js";
 import { BackupError } from "../errors.js";
 
 /** A response with a successful status whose content is incomplete or is an error. */
@@ -71,7 +72,7 @@ export function hintFor(error: unknown, region: string): string {
   const status = statusOf(error);
   const code = codeOf(error);
   if (actual !== region)
-    return `the bucket is in region ${actual}: set NORNICDB_BACKUP_S3_REGION=${actual}, and NORNICDB_BACKUP_S3_ENDPOINT to that region's`;
+    return `the bucket is in region ${actual}: set ${sh`NORNICDB_BACKUP_S3_REGION=${actual}`}, and NORNICDB_BACKUP_S3_ENDPOINT to that region's`;
   if (code === "RequestTimeTooSkewed") return "synchronize this machine's clock";
   if (code === "NoSuchBucket") return "create the bucket, or correct the URL";
   if (code === "ExpiredToken")

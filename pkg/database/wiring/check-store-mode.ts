@@ -1,3 +1,4 @@
+import { sh } from "../../base/shell.js";
 import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
 import { databaseFile } from "../../data-dir/layout.js";
@@ -87,6 +88,6 @@ function ofRegion(path: string, { mode, region }: Config): ReplicationError {
 function converted(path: string, { dataDir }: Config): ReplicationError {
   return new ReplicationError(
     "INVALID",
-    `an earlier start that did not complete left ${path} in the format of a region; its data is intact. Convert it back with: nornicctl region revert --data-dir ${dataDir}`,
+    `an earlier start that did not complete left ${path} in the format of a region; its data is intact. Convert it back with: ${sh`nornicctl region revert --data-dir ${dataDir}`}`,
   );
 }

@@ -1,3 +1,5 @@
+import { sh } from "../../base/shell.js";
+
 /** The reference page "Problems" describes each code. Later releases may add codes. */
 export type ProblemCode =
   | "node_failed"
@@ -135,5 +137,5 @@ export function diagnosisText({ cause, remedy }: Diagnosis): string {
 
 /** Renders the text from the command, so that an operator reads what `doctor` acts on. */
 export function byCommand(command: RemedyCommand, phrase: (line: string) => string): Remedy {
-  return { text: phrase(["nornicctl", command.name, ...command.args].join(" ")), command };
+  return { text: phrase(sh`nornicctl ${[...command.name.split(" "), ...command.args]}`), command };
 }

@@ -1,3 +1,4 @@
+import { sh } from "../../base/shell.js";
 import type { BackupHealth, Divergence, Health, PeerHealth } from "../replicator.js";
 import { problem, problemIf } from "./catalogue.js";
 import { byCommand, type HealthProblem } from "./problem.js";
@@ -51,7 +52,7 @@ function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth)
   if (isFollower || state === "forked" || state === "foreign") return [];
   if (peer.healthy === false) {
     const down = problem("member_down", `${subject} is not replicating`, { subject });
-    const text = `start or reconnect it; if it is lost, run nornicctl member remove ${subject}, because upgrades wait for it`;
+    const text = `start or reconnect it; if it is lost, run ${sh`nornicctl member remove ${subject}`}, because upgrades wait for it`;
     return [peer.role === "learner" ? { ...down, remedy: { text } } : down];
   }
   const isBehind = leaderId !== null && peer.role === "standby";

@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { sh } from "../../base/shell.js";
 import type { File, FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { ApplyResult, Entry } from "../ports/index.js";
@@ -157,7 +158,7 @@ export class OutcomeLog {
     if (this.#deps.isStandalone) {
       const details = {
         index,
-        hint: `${hint}; to keep it rejected: nornicctl skip-entry ${index}`,
+        hint: `${hint}; to keep it rejected: ${sh`nornicctl skip-entry ${index}`}`,
       };
       throw new ReplicationError("STORAGE_FAILED", message, details);
     }

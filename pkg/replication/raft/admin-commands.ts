@@ -1,4 +1,5 @@
 import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
+import { sh } from "../../base/shell.js";
 import type { Clock } from "../../runtime/index.js";
 import type { AdminCommand, AdminResult, SettleAdminCommand } from "../driver/mode.js";
 import type { CoreRequest, Refusal } from "../driver/tickets.js";
@@ -188,7 +189,7 @@ export class RaftAdminCommands {
     }
     void settingsOf(id, learner.address).then((settings) => {
       if (!(settings?.learner ?? learner.learnerOnly)) return submit();
-      const hint = `restart ${id} without that setting, then run nornicctl member promote ${id}`;
+      const hint = `restart ${id} without that setting, then run ${sh`nornicctl member promote ${id}`}`;
       settle(new ReplicationError("CONFLICT", `${id} stays a learner: ${LEARNER_SET}`, { hint }));
     });
   }

@@ -1,4 +1,5 @@
 import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.js";
+import { sh } from "../../base/shell.js";
 import { diskProblems } from "../driver/disk-conditions.js";
 import type { ModeHealth } from "../driver/mode.js";
 import { problem, problemIf } from "../health/catalogue.js";
@@ -80,7 +81,7 @@ function isInNoCluster({ view, waitingFor }: ModeHealthDeps): boolean {
 }
 
 function clusterRemedy({ own }: ModeHealthDeps): string {
-  return `set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run nornicctl member add ${own.id} ${own.address} at an existing cluster`;
+  return `set cluster.raft.bootstrap=once to create a cluster, or cluster.raft.join to join one; or run ${sh`nornicctl member add ${own.id} ${own.address}`} at an existing cluster`;
 }
 
 /** RA-50: the lease of a sole voter is reported as finite too, because voters can be added. */

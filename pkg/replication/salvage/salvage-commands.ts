@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import type { JsonObject, JsonValue, NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { sh } from "../../base/shell.js";
 import { envelopeFields } from "../command-envelope.js";
 import type { AdminCommand } from "../driver/mode.js";
 import type { WriteResult } from "../driver/tickets.js";
@@ -73,7 +74,7 @@ export class SalvageCommands {
     const { files, rules } = this.#deps;
     const pending = files.cachedList().filter((file) => isPending(file, rules));
     return pending.map(({ id }) => {
-      const text = `review them with nornicctl salvage show ${id}, then recover or discard them`;
+      const text = `review them with ${sh`nornicctl salvage show ${id}`}, then recover or discard them`;
       const cause = `a failover has left writes in the salvage file ${id}`;
       return problem("writes_left_behind", cause, { subject: id, remedy: { text } });
     });
@@ -191,8 +192,8 @@ function checkReplay({ id }: SalvageSummary, rules: SalvageRules, force: JsonVal
   if (recovery === "replay" || (recovery === "forced_replay" && force)) return;
   const hint =
     recovery === "script"
-      ? `nornicctl salvage script ${id} > salvaged.sql`
-      : `review nornicctl salvage show ${id}; if every command is right for the current data, add --force, or in a program { force: true }`;
+      ? sh`nornicctl salvage script ${id} > salvaged.sql`
+      : `review ${sh`nornicctl salvage show ${id}`}; if every command is right for the current data, add --force, or in a program { force: true }`;
   throw new ReplicationError("CONFLICT", `nothing was replayed: ${rules.replayHazard}`, { hint });
 }
 

@@ -1,4 +1,5 @@
 import { type Awaitable, isPromiseLike, type Position } from "../../base/index.js";
+import { sh } from "../../base/shell.js";
 import type { Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
@@ -120,7 +121,7 @@ export class SkippingStateMachine extends ForwardingStateMachine {
     progress.write({ applied, failed: { from, to } });
     if (to <= applied) return undefined;
     return from === to
-      ? `to skip the entry: nornicctl skip-entry ${from}`
+      ? `to skip the entry: ${sh`nornicctl skip-entry ${from}`}`
       : "a restart identifies the entry, for nornicctl skip-entry";
   }
 

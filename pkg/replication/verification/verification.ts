@@ -6,6 +6,7 @@ import {
   type NodeId,
 } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { sh } from "../../base/shell.js";
 import { delay, type FileSystem, type Metrics } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
@@ -295,7 +296,7 @@ export class Verification {
         )) as KeepReplicaResult | null;
         if (next !== null)
           return { ...next, replaced: [...new Set([...replaced, ...next.replaced])] };
-        const hint = `run nornicctl transfer-leader ${kept}, then the command again`;
+        const hint = `run ${sh`nornicctl transfer-leader ${kept}`}, then the command again`;
         throw new ReplicationError(
           "CONFLICT",
           "the leader still differs, because no other node took over",

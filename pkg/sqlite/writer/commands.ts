@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import { sh } from "../../base/shell.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { invalid, OutcomeMismatch, type Rejection, toRejection } from "../errors.js";
 import type { Connection } from "../file/connection.js";
@@ -189,7 +190,7 @@ function callFunction(
   const completion = callbacks.callFunction(call, execute);
   if (abort !== undefined) throw abort;
   if (typeof completion !== "string") {
-    const hint = `fix the program and restart the node, or run nornicctl skip-entry ${index}`;
+    const hint = `fix the program and restart the node, or run ${sh`nornicctl skip-entry ${index}`}`;
     throw new ReplicationError(completion.code, completion.message, { index, hint });
   }
   checkResultSize(completion.length);

@@ -9,6 +9,7 @@ import { originOf } from "../../backup/recovery/replay.js";
 import { chooseHistory } from "../../backup/recovery/target.js";
 import { Repository } from "../../backup/repository.js";
 import { openStore } from "../../backup/stores/open-store.js";
+import { sh } from "../../base/shell.js";
 import type { Config } from "../../config/index.js";
 import { FILES, PENDING_RESTORE, walDirectory } from "../../data-dir/layout.js";
 import { type StoredKind, storedKind } from "../../data-dir/stored-kinds.js";
@@ -156,7 +157,7 @@ async function latestState(
     throw new BackupError("BACKUP_TARGET", message, "set another NORNICDB_BACKUP_URL");
   }
   if (clusterId !== wantedCluster) {
-    const hint = `set NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}, or another NORNICDB_BACKUP_URL`;
+    const hint = `set ${sh`NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}`}, or another NORNICDB_BACKUP_URL`;
     const message = `it belongs to cluster ${clusterId}, not ${wantedCluster}`;
     throw new BackupError("BACKUP_TARGET", message, hint);
   }

@@ -113,7 +113,7 @@ it("the local cluster and a driver seeded with its leader survive a kill of that
   expect(await again.exited).toBe(0);
   expect(await run(["doctor", "--data-dir", folder])).toMatchObject({
     exit: 2,
-    out: expect.stringContaining(`env $(cat ${folder}/n1.env)`),
+    out: expect.stringContaining(`(set -a; . ${folder}/n1.env; npx nornicctl doctor)`),
   });
 });
 

@@ -1,7 +1,8 @@
+import { execFileSync } from "node:child_process";
 /** `doctor` on each kind of process, running and after a failed start. */
 
 import { once } from "node:events";
-import { chmodSync, chownSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
@@ -164,8 +165,9 @@ it(
     const home = testDirectory();
     const common = { NORNICDB_BACKUP_URL: `file://${home}/backup`, NORNICDB_HTTP_ENABLED: "false" };
     await (await openApplication({ ...common, NORNICDB_DATA_DIR: `${home}/lost` })).close();
-    const volume = `${home}/volume`;
+    const volume = `${home}/app volume`;
     const env = { ...common, NORNICDB_DATA_DIR: volume };
+    mkdirSync(`${home}/app`);
     chmodSync(home, 0o755);
     mkdirSync(volume, 0o755);
     onTestFinished(() => clearStartFailure(volume));
@@ -175,12 +177,14 @@ it(
     expect((await runNode(["--input-type=module", "--eval", program], env)).err).toContain(
       "EACCES",
     );
-    expect(await doctorOf(env, "--yes")).toMatch(/^exit 2\n.*last start .*EACCES.*chown -R 65534/s);
+    const refusal = await doctorOf(env, "--yes");
+    expect(refusal).toMatch(/^exit 2\n.*last start .*EACCES.*chown -R 65534/s);
     expect(readdirSync(volume)).toEqual([]);
     // A stranger's attempt to start says nothing about the node of another user.
     chownSync(volume, 65533, 65533);
     expect(await doctorOf(env)).not.toContain("last start");
-    chownSync(volume, 65534, 65534);
+    execFileSync("sh", { input: /mkdir -p .*/.exec(refusal)?.[0], cwd: home });
+    expect([volume, `${home}/app`].map((one) => statSync(one).uid)).toEqual([65534, 0]);
     expect(await doctorOf(env, "--yes")).toMatch(/^exit 0\n.*step 1/s);
     expect(await doctorOf(env)).not.toContain("last start");
   },

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { expect, it } from "vitest";
@@ -177,6 +178,32 @@ it("names the files that a failover would lose, with the setting that covers the
     "state/.keep",
     "state/key",
   ]);
+});
+
+it("offers a setting that a shell reads as the files' names, and prints no control character", async () => {
+  const listable = ["$(touch x).pdf", "User Uploads/a", "it's", "\u202efdp.exe"];
+  const names = JSON.stringify([...listable, "Smith, Ann.pdf", "\x1b[2Jb"]);
+  const app = `${IDLE} fs.mkdirSync("User Uploads", { recursive: true });
+    for (const name of ${names}) if (!fs.existsSync(name)) fs.writeFileSync(name, "x"); ${STAY}`;
+  const settings = {};
+  const machine = new Machine(settings, { "app.cjs": app });
+  await machine.run(["node", "app.cjs"]).prints("running");
+  const { text } = await nornicctl(machine, "doctor");
+  expect(text).toMatch(/no list can name .*'Smith, Ann.pdf'/);
+  await machine.current.prints("[files_unlisted]");
+  expect(text + machine.current.err).not.toMatch(/(?!\n)[\p{Cc}\p{Cf}]/u);
+  const [, setting] = /set (NORNICDB_FILES=.*?) on every member/.exec(text) ?? [];
+  const input = `${setting}; printf %s "$NORNICDB_FILES"`;
+  const list = execFileSync("sh", { input, cwd: machine.at("."), encoding: "utf8" });
+  expect(existsSync(machine.at("x"))).toBe(false);
+
+  await machine.current.signal("SIGTERM");
+  Object.assign(settings, { NORNICDB_FILES: list });
+  await machine.run(["node", "app.cjs"]).prints("running");
+  const listed = (await nornicctl(machine, "files", "list")).text.match(/^.*?(?= +file )/gm);
+  expect(listed?.map((name) => name.replace(/^\.\//, "")).sort()).toEqual(
+    listable.map((name) => name.replace("\u202e", "\\u{202e}")).sort(),
+  );
 });
 
 it("a member that cannot write a file starts no instance, and says why", async () => {

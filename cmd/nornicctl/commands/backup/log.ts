@@ -3,6 +3,7 @@ import { planRecovery, startOf } from "../../../../pkg/backup/recovery/plan.js";
 import { originOf } from "../../../../pkg/backup/recovery/replay.js";
 import { chooseHistory, firstTransactionAfter } from "../../../../pkg/backup/recovery/target.js";
 import { lastBackdatedTransaction } from "../../../../pkg/backup/recovery/timestamps.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import {
   listTransactions,
   RECORD_KINDS,
@@ -77,13 +78,13 @@ function withOtherHistories(
   });
   const notes = others.map(
     (one) =>
-      `not searched: the history from ${one.from} to ${one.to}; repeat with --timeline ${one.timeline}\n`,
+      `not searched: the history from ${one.from} to ${one.to}; repeat with ${sh`--timeline ${one.timeline}`}\n`,
   );
   const start = startOf(searched);
   if (start.index > 0 && since > 0 && since < start.timeMs)
     notes.unshift(`the log of this history begins at ${timeText(start.timeMs)}\n`);
   if (searched.id !== histories[0]?.id)
-    notes.unshift(`to restore one of these positions, add --timeline ${searched.id}\n`);
+    notes.unshift(`to restore one of these positions, add ${sh`--timeline ${searched.id}`}\n`);
   return {
     ...result,
     json: { ...Object(result.json), others },

@@ -1,5 +1,6 @@
 import { requestReplacement } from "../../../../pkg/backup/ownership/replacement.js";
 import { requireBackup } from "../../../../pkg/backup/recovery/target.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import { systemTimers } from "../../../../pkg/runtime/node/time.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Io } from "../../io.js";
@@ -20,7 +21,7 @@ export function backupReplace(options: ReplaceOptions, io: Io): Promise<CommandR
     const rows = [
       ["backup", url],
       ["superseded", `timeline ${id}, up to position ${end.index} at ${time}`],
-      ["restorable", `with --timeline ${id}, until its retention has passed`],
+      ["restorable", `with ${sh`--timeline ${id}`}, until its retention has passed`],
     ];
     return {
       exit: EXIT.ok,

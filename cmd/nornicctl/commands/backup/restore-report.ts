@@ -5,6 +5,7 @@ import {
   stampOf,
   type TransactionStamp,
 } from "../../../../pkg/backup/recovery/timestamps.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import type { Entry } from "../../../../pkg/replication/ports/index.js";
 import { timeText } from "../../output.js";
 
@@ -48,7 +49,7 @@ export async function describeExtent(restored: Restored): Promise<Record<string,
   if (omitted === undefined && !isFuture) return { time: timeText(atMs), ...rows };
   const cause = `a clock was wrong: the restore stops before ${next ? stampText(next) : position + 1}`;
   const effect = omitted ? `and so omits ${stampText(omitted)}` : "which is after the backup's end";
-  const remedy = `--timeline ${history.id} --position ${omitted?.position ?? position + 1}`;
+  const remedy = sh`--timeline ${history.id} --position ${omitted?.position ?? position + 1}`;
   return {
     time: timeText((last ?? snapshot).timeMs),
     ...rows,

@@ -1,3 +1,4 @@
+import { sh } from "../../../../pkg/base/shell.js";
 import type { Client, Json } from "../../client.js";
 import { list, object, unexpected } from "../../response-fields.js";
 
@@ -83,6 +84,6 @@ export function leaderOf({ members }: ClusterDiagnostics): MemberDiagnostics | u
 }
 
 /** Formats a `nornicctl` command line that is directed at the member's HTTP endpoint, if known. */
-export function commandAt({ http }: MemberDiagnostics, command: string): string {
-  return http === undefined ? `nornicctl ${command}` : `nornicctl --endpoint ${http} ${command}`;
+export function commandAt({ http }: MemberDiagnostics, ...args: string[]): string {
+  return sh`nornicctl ${http === undefined ? args : ["--endpoint", http, ...args]}`;
 }

@@ -183,7 +183,7 @@ function nextOf(cluster: ClusterDiagnostics, { began, previous }: Tenure): strin
   const salvaged = events.find(({ event, epoch }) => event === "salvaged" && epoch === began.epoch);
   const holder = members.find(({ id }) => id === salvaged?.node);
   if (salvaged !== undefined && holder !== undefined) {
-    return commandAt(holder, `salvage show ${salvaged.salvage}`);
+    return commandAt(holder, "salvage", "show", String(salvaged.salvage));
   }
   const old = members.find(({ id }) => id === previous?.node);
   return old?.silent === undefined ? undefined : `start ${old.id}`;

@@ -72,7 +72,7 @@ function regionLags(leader: MemberDiagnostics): readonly Lag[] {
       const more = reason ? ` (${show(reason)})` : "";
       return {
         line: `region ${show(region)} is ${show(lagEntries)} ${lagEntries === 1 ? "change" : "changes"} behind, ${since}: ${why}${more}.`,
-        next: commandAt(leader, "region status"),
+        next: commandAt(leader, "region", "status"),
       };
     });
 }

@@ -1,3 +1,4 @@
+import { sh } from "../../../../pkg/base/shell.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { BACKUP } from "../../../../pkg/wiring/copies/copy.js";
 import {
@@ -40,10 +41,12 @@ export function catchUp(
     const { copies } = copiesOf(inventory);
     const sides = backup.copies.length > 0 ? [self, BACKUP] : [self];
     const choices = sides
-      .map((side) => `--keep ${side} loses ${lossesText(inventory, selectChain(copies, side))}`)
+      .map(
+        (side) => `${sh`--keep ${side}`} loses ${lossesText(inventory, selectChain(copies, side))}`,
+      )
       .join("; ");
     if (keep !== undefined && !sides.includes(keep))
-      throw usageError(`nothing was changed: --keep ${keep} names no side`, choices);
+      throw usageError(`nothing was changed: ${sh`--keep ${keep}`} names no side`, choices);
     if (keep === self && node.defect === undefined) return {};
     const selection = selectChain(copies, keep);
     const { chain, losses } = selection;

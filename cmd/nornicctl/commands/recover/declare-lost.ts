@@ -1,3 +1,4 @@
+import { sh } from "../../../../pkg/base/shell.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { hasQuorum } from "../../../../pkg/replication/quorum/index.js";
 import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
@@ -41,7 +42,7 @@ export function declareLost(
     const source = others.find(({ id }) => id === from && !lost.includes(id));
     if (from !== undefined && source === undefined)
       throw usageError(
-        `nothing was changed: --from ${from} names no surviving peer`,
+        `nothing was changed: ${sh`--from ${from}`} names no surviving peer`,
         "omit --from",
       );
     if (yes && source !== undefined)

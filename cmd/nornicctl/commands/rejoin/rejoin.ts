@@ -1,5 +1,6 @@
 import { existsSync, statSync } from "node:fs";
 import { isNoSpace } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { type DataDirectories, databaseFile, sqliteFile } from "../../../../pkg/data-dir/layout.js";
 import {
@@ -118,7 +119,9 @@ async function execute(
     )
       ? ""
       : "if the application's state machine has its own files, move them there too; then ";
-    const review = file ? `; then review the discarded writes: nornicctl salvage show ${file}` : "";
+    const review = file
+      ? `; then review the discarded writes: ${sh`nornicctl salvage show ${file}`}`
+      : "";
     const text = `the old data is in ${kept}\nnext: ${ownFiles}start the node; it copies the data of the others${review}\n`;
     return { exit: EXIT.ok, json: { state: "set_aside", kept, salvage: file }, text };
   } finally {

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { parseNodeId } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import { isActiveActive, isOneRaftGroup } from "../../../../pkg/config/config.js";
 import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
 import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
@@ -220,7 +221,7 @@ function restored(
   ];
   const other = clusterId !== loaded.config.cluster.clusterId;
   const next = [
-    ...(other ? [`set NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}`] : []),
+    ...(other ? [`set ${sh`NORNICDB_CLUSTER_RAFT_CLUSTER_ID=${clusterId}`}`] : []),
     ...(isOneRaftGroup(loaded.config) && newCluster === undefined
       ? ["if no other member of the cluster is left, run nornicctl recover --yes"]
       : []),

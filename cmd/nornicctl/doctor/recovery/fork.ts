@@ -1,4 +1,5 @@
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import { describeConflict } from "../../../../pkg/replication/history/index.js";
 import { ownText, type Sides } from "../../commands/rejoin/sides.js";
 import { rangeText } from "../../output.js";
@@ -31,7 +32,7 @@ export function planFork(
   );
   const prevailing: Remedy = {
     loses: `the writes in ${formatList(theirs)}, which doctor counts there`,
-    next: `on ${formatList(peers)}, run nornicctl doctor --keep ${node} --yes; if no node leads afterwards, run here: nornicctl doctor --lost ${peers.join()}`,
+    next: `on ${formatList(peers)}, run ${sh`nornicctl doctor --keep ${node} --yes`}; if no node leads afterwards, run here: ${sh`nornicctl doctor --lost ${peers.join()}`}`,
   };
   const plan: Plan = {
     problem: conflicts.map(describeConflict).join("; "),

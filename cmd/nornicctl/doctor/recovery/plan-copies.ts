@@ -1,6 +1,7 @@
 /** Decides from an inventory whether a stopped node needs recovery, and who must choose. Pure. */
 
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import {
   compareHistories,
   HISTORY_RULES,
@@ -66,10 +67,10 @@ function planUnlisted(incident: Incident, best: Selection): Plan | undefined {
     return undefined;
   if (!canStart(incident) || best.copies.some((copy) => hasStrayed(copy, best.target)))
     return undefined;
-  const role = own.region !== undefined || quorums.flat().includes(self) ? "" : " --learner";
+  const role = own.region !== undefined || quorums.flat().includes(self) ? [] : ["--learner"];
   return {
     problem: `${leader.id} leads, and does not list this node as a member`,
-    next: `${START}, and run on ${leader.id}: nornicctl member add ${self} ${own.address}${role}`,
+    next: `${START}, and run on ${leader.id}: ${sh`nornicctl member add ${[self, own.address, ...role]}`}`,
   };
 }
 
@@ -184,7 +185,7 @@ function referToVoter({ self, node, peers, quorums, lost }: Incident): string {
     .sort((a, b) => termOf(b.log) - termOf(a.log) || b.log.last - a.log.last);
   if (newest === undefined || compareHistories(newest.log, endOf(own.copies)).kind === "equal")
     return "";
-  return `; if they elect no leader, stop ${newest.id}, and run there: nornicctl doctor --lost ${lost.join()}`;
+  return `; if they elect no leader, stop ${newest.id}, and run there: ${sh`nornicctl doctor --lost ${lost.join()}`}`;
 }
 
 /** A leader that lacks writes of this node is about to fork from it, so neither side is a default. */
@@ -211,7 +212,7 @@ function adviseRecovery(incident: Incident, best: Selection, mustChoose: boolean
     const actions = missing.map(
       ({ id, unknown }) => `${id}: ${unknown[0]?.remedy ?? "mount its volume"}`,
     );
-    const next = `no other node leads, and ${formatList(idsOf(missing))} may have newer writes (${actions.join("; ")}); if they are lost or corrupt, run on the node whose copies reach furthest: nornicctl doctor --lost ${[...lost, ...idsOf(missing)].join()}`;
+    const next = `no other node leads, and ${formatList(idsOf(missing))} may have newer writes (${actions.join("; ")}); if they are lost or corrupt, run on the node whose copies reach furthest: ${sh`nornicctl doctor --lost ${[...lost, ...idsOf(missing)].join()}`}`;
     const mayChoose = lost.length === 0 && (!canStart(incident) || best.conflicting.length > 0);
     return { next, ...(mayChoose && { sides }) };
   }

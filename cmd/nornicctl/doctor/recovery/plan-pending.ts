@@ -1,6 +1,7 @@
 /** The plan for a node that `recover --lost` has changed, and that has not run since. Pure. */
 
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import {
   causesOf,
   findObstacles,
@@ -41,7 +42,7 @@ export function planPendingRecovery(declared: Incident): Plan | undefined {
   const known = obstacles.filter(({ kind }) => kind !== "unknown");
   if (known.length === 0) {
     const names = membersOf(obstacles);
-    const next = `start ${formatList(names)}, and then this node; if they are lost: nornicctl doctor --lost ${[...lost, ...names].join()}`;
+    const next = `start ${formatList(names)}, and then this node; if they are lost: ${sh`nornicctl doctor --lost ${[...lost, ...names].join()}`}`;
     return { problem, copies, next };
   }
   const { remedy, isLossless } = withdraw(incident, pending);
@@ -62,7 +63,7 @@ function withdraw(
   const newest = chain.at(-1)?.holder;
   const repeat =
     absent.length > 0 && newest !== undefined
-      ? `; if no node leads, stop ${newest}, and run there: nornicctl doctor --lost ${absent.join()}`
+      ? `; if no node leads, stop ${newest}, and run there: ${sh`nornicctl doctor --lost ${absent.join()}`}`
       : "";
   const loses = `${losses.join("; ") || NOTHING}: the recovery is withdrawn, and this node's data is set aside`;
   return {
@@ -84,6 +85,6 @@ function insist(
   const all = new Set([...lost, ...running]);
   return {
     loses,
-    next: `stop ${formatList(running)}, and run: nornicctl doctor --lost ${[...all].join()}`,
+    next: `stop ${formatList(running)}, and run: ${sh`nornicctl doctor --lost ${[...all].join()}`}`,
   };
 }

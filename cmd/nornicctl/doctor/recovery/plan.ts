@@ -1,4 +1,5 @@
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import { EXIT } from "../../../exit-codes.js";
 import { Failure, usageError } from "../../failure.js";
 import { table } from "../../output.js";
@@ -43,12 +44,12 @@ export function chooseSide(plan: Plan | undefined, keep: string): Plan {
   if (plan !== undefined && names.includes(keep))
     return { problem: plan.problem, copies: plan.copies, ...plan.sides?.[keep] };
   throw usageError(
-    `nothing was changed: --keep ${keep} names no side of a conflict on this node`,
+    `nothing was changed: ${sh`--keep ${keep}`} names no side of a conflict on this node`,
     names.length === 0 ? "omit --keep" : `choose among ${formatList(names)}`,
   );
 }
 
-export const commandLine = ({ args }: Step): string => ["nornicctl", ...args].join(" ");
+export const commandLine = ({ args }: Step): string => sh`nornicctl ${args}`;
 
 export function planText({
   problem,
@@ -64,7 +65,7 @@ export function planText({
     ...Object.entries(copies).map(([name, range]) => ["copy", `${name}: ${range}`]),
     ...steps.map((step, at) => [`step ${at + 1}`, commandLine(step)]),
     ...(loses === undefined ? [] : [["loses", loses]]),
-    ...choices.map(([name, side]) => [`--keep ${name}`, `loses ${side.loses}`]),
+    ...choices.map(([name, side]) => [sh`--keep ${name}`, `loses ${side.loses}`]),
     ...(next === undefined ? [] : [[steps.length > 0 ? "then" : "next", next]]),
   ]);
 }

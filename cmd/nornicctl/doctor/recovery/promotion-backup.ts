@@ -1,3 +1,4 @@
+import { sh } from "../../../../pkg/base/shell.js";
 import { walDirectory } from "../../../../pkg/data-dir/layout.js";
 import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
@@ -19,7 +20,7 @@ export async function guardBackup(node: RunningNode, plan: Plan): Promise<Plan> 
     return plan;
   const loses = await lossInBackup(node);
   if (loses === undefined) return plan;
-  const next = `stop this node, and run on its machine: nornicctl doctor --lost ${options.lost?.join()}`;
+  const next = `stop this node, and run on its machine: ${sh`nornicctl doctor --lost ${options.lost?.join() ?? "NODE"}`}`;
   return {
     problem: `${plan.problem}; a promotion would discard ${loses}`,
     next,

@@ -1,6 +1,7 @@
 /** The commands that bring a stopped node to a selected chain. Pure. */
 
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import {
   compareHistories,
   EMPTY_HISTORY,
@@ -79,7 +80,7 @@ export function repairInPlace(
   const holder = best.chain[0]?.holder;
   if (holder === undefined) return { steps, loses, next: START };
   const fallback = continueFrom(incident, best);
-  const next = `${START}; if the step fails, --keep ${holder} loses ${fallback.loses}`;
+  const next = `${START}; if the step fails, ${sh`--keep ${holder}`} loses ${fallback.loses}`;
   return { steps, loses, next, sides: { [holder]: fallback } };
 }
 

@@ -1,4 +1,5 @@
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import type {
   HealthProblem,
   ProblemCode,
@@ -155,7 +156,7 @@ function keepBackup(others: readonly string[]): string {
 }
 
 function yieldThere(other: string, own: string, loses: string): Remedy {
-  return { loses, next: `in region ${other}, run nornicctl doctor --keep ${own} --yes` };
+  return { loses, next: `in region ${other}, run ${sh`nornicctl doctor --keep ${own} --yes`}` };
 }
 
 async function assessRegionFork(
@@ -221,7 +222,7 @@ async function planSalvage({ client }: RunningNode): Promise<Plan | undefined> {
   );
   if (replayable.length === 0) {
     const review = open[0]?.recovery === "script" ? "script" : "show";
-    const next = `review nornicctl salvage ${review} ID, repeat the writes that you need, then run nornicctl salvage discard ID`;
+    const next = `review ${sh`nornicctl salvage ${review} ID`}, repeat the writes that you need, then run nornicctl salvage discard ID`;
     return { problem, isOptional: true, next };
   }
   return {

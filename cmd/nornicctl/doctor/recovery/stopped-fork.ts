@@ -1,3 +1,4 @@
+import { sh } from "../../../../pkg/base/shell.js";
 import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
 import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
 import { compareHistories, HISTORY_RULES } from "../../../../pkg/replication/history/index.js";
@@ -28,7 +29,7 @@ export function planStoppedFork(
   if (restored === undefined) return plan;
   const { peer, commonIndex } = restored;
   return {
-    next: `to follow ${peer}, run nornicctl doctor --keep ${peer} --yes, which runs nornicctl rejoin`,
+    next: `to follow ${peer}, run ${sh`nornicctl doctor --keep ${peer} --yes`}, which runs nornicctl rejoin`,
     ...plan,
     problem: `${plan.problem}; ${peer} leads after a restore or recovery at entry ${commonIndex}`,
   };

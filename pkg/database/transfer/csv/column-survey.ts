@@ -1,4 +1,5 @@
 /** Infers the types of columns, and their decimal separators, from all their values. */
+import { sh } from "../../../base/shell.js";
 import { inputError, shown, usageError } from "../errors.js";
 import type { ImportRun } from "../import/import-run.js";
 import { KeySet } from "../key-set.js";
@@ -106,7 +107,7 @@ export async function surveyColumns(
         (stats.fractionLengths.size > 1 || meaningOf(name) === "ambiguous")
       )
         note(
-          `is read as floats, so ${shown(stats.padded)} loses its last zero; --column ${name}=string keeps it`,
+          `is read as floats, so ${shown(stats.padded)} loses its last zero; ${sh`--column ${name}=string`} keeps it`,
         );
     }
     // Stored as strings, these markers would decide the property's type for all later imports.
@@ -156,7 +157,7 @@ async function visitValues(
 }
 
 export const asNumbers = (name: string, decimal: Decimal | undefined): string =>
-  `--column ${name}=decimal-${decimal === "," ? "comma" : "point"} reads numbers`;
+  `${sh`--column ${name}=decimal-${decimal === "," ? "comma" : "point"}`} reads numbers`;
 
 /** @returns the evidence that trailing zeros distinguish the values of a key or a numbering */
 async function lossAsFloat(
@@ -256,6 +257,6 @@ function decide(
   throw inputError(
     table.path,
     `line ${example.line}: ${shown(example.text)} in column ${shown(name)} is ambiguous`,
-    `pass --decimal , or --decimal . for all columns, or --column ${name}=decimal-point, =decimal-comma or =string`,
+    `pass --decimal , or --decimal . for all columns, or ${sh`--column ${name}=decimal-point`}, =decimal-comma or =string`,
   );
 }

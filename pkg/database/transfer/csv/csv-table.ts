@@ -1,3 +1,4 @@
+import { sh } from "../../../base/shell.js";
 import type { CsvRecord } from "../../csv/index.js";
 import { inputError, RecordError, shown, usageError } from "../errors.js";
 import type { ImportRun } from "../import/import-run.js";
@@ -221,7 +222,7 @@ export class CsvTable {
     throw inputError(
       file.path,
       `line ${headerLine} seems to be a header, with other columns than ${this.names.join(", ")}`,
-      `${isFirst ? `replace it with --skip-lines ${headerLine}` : "import this file separately"}, or pass --repeated-headers keep if it is a row`,
+      `${isFirst ? `replace it with ${sh`--skip-lines ${headerLine}`}` : "import this file separately"}, or pass --repeated-headers keep if it is a row`,
     );
   }
 
@@ -328,7 +329,7 @@ export class CsvTable {
     throw inputError(
       this.path,
       `line ${line} seems to be data, not a header: it has the number ${shown(number)}`,
-      `name the columns with --header, or confirm that line with --skip-lines ${line - 1}`,
+      `name the columns with --header, or confirm that line with ${sh`--skip-lines ${line - 1}`}`,
     );
   }
 }

@@ -1,4 +1,5 @@
 /** Decides from the header and the options which columns hold ids, labels, types and properties. */
+import { sh } from "../../../base/shell.js";
 import { inputError, shown } from "../errors.js";
 import type { EntityKind } from "../import/graph-input.js";
 import type { NodeFiles, RelationshipFiles } from "../options.js";
@@ -42,7 +43,7 @@ export function assignColumns(
   if (kind === undefined && style === "plain")
     throw fail(
       "its header does not say whether it holds nodes, relationships or rows",
-      `pass --nodes Label=${table.path}, --relationships TYPE=${table.path} or --table NAME`,
+      `pass ${sh`--nodes Label=${table.path}`}, ${sh`--relationships TYPE=${table.path}`} or --table NAME`,
     );
   if (kind === "node" || (kind === undefined && withRole("START_ID") === undefined)) {
     if (withRole("START_ID"))
@@ -93,7 +94,10 @@ function relationshipColumns(
   const direction = plainType && isDirection(table, plainType, start) ? plainType : undefined;
   const type = withRole("TYPE") ?? (direction ? undefined : plainType);
   if ((type ?? direction ?? spec.type) === undefined)
-    throw fail("it has no column :TYPE", `name the type: --relationships TYPE=${table.path}`);
+    throw fail(
+      "it has no column :TYPE",
+      `name the type: ${sh`--relationships TYPE=${table.path}`}`,
+    );
   const id = withRole("ID");
   const kinds =
     kind === undefined && id !== undefined

@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { setOwn, storedName } from "../../../storage/values/stored.js";
 import { inputError, RecordError, shown } from "../errors.js";
 import { parseApocCell } from "../import/apoc-values.js";
@@ -235,7 +236,7 @@ export class CsvGraphInput implements GraphInput {
     const remedy = isBoolean
       ? `the header ${name}:boolean reads booleans`
       : asNumbers(name, candidates.length === 1 ? candidates[0] : decimal);
-    const warning = `${this.table.path}: column ${shown(name)} holds only ${isBoolean ? "booleans" : "numbers"}, but is read as strings, like its stored values; ${remedy}, and --column ${name}=string confirms strings`;
+    const warning = `${this.table.path}: column ${shown(name)} holds only ${isBoolean ? "booleans" : "numbers"}, but is read as strings, like its stored values; ${remedy}, and ${sh`--column ${name}=string`} confirms strings`;
     return () => this.#run.warn(warning);
   }
 

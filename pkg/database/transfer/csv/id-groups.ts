@@ -1,5 +1,7 @@
 /** Decides which nodes the values of an endpoint column refer to. */
+
 import type { JsonObject } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { plainName, storedName } from "../../../storage/values/stored.js";
 import { inputError, shown } from "../errors.js";
 import { isReadFrom, originalId } from "../import/element-ids.js";
@@ -140,7 +142,7 @@ export class IdGroups {
     if (!alternative) return only;
     const key =
       alternative.property === undefined
-        ? `, and its key, as in --key ${alternative.label}:COLUMN`
+        ? `, and its key, as in ${sh`--key ${alternative.label}:COLUMN`}`
         : "";
     throw inputError(
       table.path,

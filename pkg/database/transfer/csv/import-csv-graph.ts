@@ -1,4 +1,5 @@
 /** The decisions that span the CSV files of one import: types, keys and endpoints. */
+import { sh } from "../../../base/shell.js";
 import { inputError, shown } from "../errors.js";
 import { importGraph } from "../import/graph-import.js";
 import type { EntityKind, GraphInput, NodeProbe } from "../import/graph-input.js";
@@ -84,7 +85,7 @@ async function checkIdColumn(
   throw inputError(
     table.path,
     `its id column is ${shown(property)}, but the stored nodes of ${label} have ${shown(similar)}`,
-    `rename the columns with --header, or pass --id ${property} if it is another property`,
+    `rename the columns with --header, or pass ${sh`--id ${property}`} if it is another property`,
   );
 }
 
@@ -170,7 +171,7 @@ function forColumn(run: ImportRun, path: string, { role }: HeaderColumn, group: 
   const { label, possibleKey } = group;
   if (possibleKey !== undefined) {
     const problem = `the nodes of ${label} were imported with ids that differ from their ${possibleKey}`;
-    const byKey = `--key ${label}:${possibleKey} finds endpoints by that property`;
+    const byKey = `${sh`--key ${label}:${possibleKey}`} finds endpoints by that property`;
     const byId = `the columns :START_ID(${label}) and :END_ID(${label}) by the imported ids`;
     if (role === undefined) throw inputError(path, problem, `${byKey}, and ${byId}`);
     run.warn(`${path}: ${problem}; ${byKey}`);

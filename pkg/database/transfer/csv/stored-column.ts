@@ -1,4 +1,5 @@
 import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { setOwn } from "../../../storage/values/stored.js";
 import { RecordError, shown } from "../errors.js";
 import {
@@ -145,7 +146,7 @@ export class StoredColumn {
   #problem(text: string): string {
     const { name, owner } = this.#options;
     const field = `column ${shown(name)}: ${shown(text)}`;
-    const asString = `--column ${name}=string reads strings`;
+    const asString = `${sh`--column ${name}=string`} reads strings`;
     if (this.#isMarker(text) && this.types.includes("string"))
       return `${field} may be null or a string: --null makes it null, and ${asString}`;
     const verdict = this.#readings(text).length > 1 ? "fits several of" : "does not fit";

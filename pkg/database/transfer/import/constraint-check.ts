@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { valueKey } from "../../../storage/canonical.js";
 import { hasValue } from "../../../storage/index/definitions.js";
 import { plainName, storedName } from "../../../storage/values/stored.js";
@@ -78,7 +79,7 @@ export async function checkConstraint(
     if (id !== record.put.id)
       reject(
         record,
-        `${violates}: ${constraint.kind} ${shown(id as string)} has the same value; --key ${label}:${properties.map(plainName).join()} matches it`,
+        `${violates}: ${constraint.kind} ${shown(id as string)} has the same value; ${sh`--key ${label}:${properties.map(plainName).join()}`} matches it`,
       );
   }
 }

@@ -1,3 +1,4 @@
+import { sh } from "../../../base/shell.js";
 import { storedName } from "../../../storage/values/stored.js";
 import { shown, usageError } from "../errors.js";
 import { KeyMap } from "../key-map.js";
@@ -80,7 +81,7 @@ export class EntityMatcher {
     if (unused === undefined) return;
     throw usageError(
       `nothing in the input has the label or type ${shown(unused.label)}`,
-      `correct --key ${keyName(unused)}`,
+      `correct ${sh`--key ${keyName(unused)}`}`,
     );
   }
 
@@ -174,7 +175,7 @@ export class EntityMatcher {
       if (value !== null && !isReadFrom(value, this.#valueIn(id, label)))
         reject(
           byId.get(id) as KeyedRecord,
-          `the stored node ${shown(id)} has the ${property} ${shown(valueText(value))}: --key ${labels[0] ?? "Label"}:${property} matches rows by that property`,
+          `the stored node ${shown(id)} has the ${property} ${shown(valueText(value))}: ${sh`--key ${labels[0] ?? "Label"}:${property}`} matches rows by that property`,
         );
   }
 
@@ -253,7 +254,7 @@ export class EntityMatcher {
       if (key.isDeclared || !isOfOtherGroup(entity, lookup, idPrefix)) all.push(entity);
       else if (put.op === "put_node" && idPrefix === "")
         this.#run.warn(
-          `stored nodes with the same ${keyName(key)} but another id group or id prefix are not matched; --key ${keyName(key)} matches them`,
+          `stored nodes with the same ${keyName(key)} but another id group or id prefix are not matched; ${sh`--key ${keyName(key)}`} matches them`,
         );
     }
     const parallel = all.filter(

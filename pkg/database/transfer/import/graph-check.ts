@@ -1,4 +1,5 @@
 import { createHash, hash } from "node:crypto";
+import { sh } from "../../../base/shell.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { inspectOperations } from "../../../storage/graph/validate.js";
 import { shown } from "../errors.js";
@@ -308,7 +309,7 @@ export class GraphCheck {
 function ambiguity({ label, property, isAssumed }: NodeGroup): string {
   const problem = `is ambiguous: several stored nodes have that ${property}`;
   if (!isAssumed) return problem;
-  return `${problem}, or the node with that element id has another; --key ${label}:PROPERTY names the key`;
+  return `${problem}, or the node with that element id has another; ${sh`--key ${label}:PROPERTY`} names the key`;
 }
 
 /** Applies the node's own validation, so that it rejects nothing that has passed the check. */

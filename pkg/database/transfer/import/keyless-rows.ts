@@ -1,4 +1,5 @@
 /** Keeps a changed file whose rows have neither ids nor keys from being imported twice. */
+import { sh } from "../../../base/shell.js";
 import { TransferError } from "../errors.js";
 import { KeyMap } from "../key-map.js";
 import { ALL, ENDPOINTS, keyText } from "./entity-key.js";
@@ -75,7 +76,7 @@ export async function matchKeylessRows(
             "",
           );
         run.warn(
-          `${record.file}: line ${record.line} adds a relationship between nodes that have one of its type; --key ${labelOf(record.put)}:from,to updates that instead`,
+          `${record.file}: line ${record.line} adds a relationship between nodes that have one of its type; ${sh`--key ${labelOf(record.put)}:from,to`} updates that instead`,
         );
         break;
       }
@@ -109,6 +110,6 @@ function conflict(
   return new TransferError(
     "CONFLICT",
     `${file}: line ${line} ${problem}, and has no key that shows whether it is the same one`,
-    `pass ${remedy}--key ${key} to update by that key, or --append to add all rows`,
+    `pass ${remedy}${sh`--key ${key}`} to update by that key, or --append to add all rows`,
   );
 }

@@ -1,4 +1,5 @@
 import { basename } from "node:path";
+import { sh } from "../../../base/shell.js";
 import {
   checkOverrides,
   type OpenColumn,
@@ -64,7 +65,7 @@ export async function importCsvTable(run: ImportRun, name: string, files: CsvFil
     const upsert = planUpsert(run.options, name, names, unique);
     if (unique && hasRows && !resumed && !run.options.append) {
       const supplied = requireKey(name, names, unique);
-      if (!upsert) run.badRowsHint = `--key ${supplied.join()} updates existing rows`;
+      if (!upsert) run.badRowsHint = `${sh`--key ${supplied.join()}`} updates existing rows`;
     }
     const read = await planRows(run, loader, csv, { name, known, upsert });
     await surveyUnits(run, { size: csv.size, read });

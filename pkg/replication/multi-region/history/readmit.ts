@@ -1,5 +1,6 @@
 import type { RegionId } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
+import { sh } from "../../../base/shell.js";
 import { ReplicationError } from "../../errors.js";
 import type { RegionInfo, Vector } from "../../ports/index.js";
 import { includes } from "../core/index.js";
@@ -90,6 +91,6 @@ function needsUpgrade(region: RegionId, cause: string): ReplicationError {
   return new ReplicationError(
     "CONFLICT",
     `region "${region}" ${cause}, and regions can merge only from format level 9 on; nothing was changed`,
-    { hint: `run nornicctl upgrade finish; then run nornicctl region readmit ${region}` },
+    { hint: `run nornicctl upgrade finish; then run ${sh`nornicctl region readmit ${region}`}` },
   );
 }

@@ -1,4 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { byCommand, type Diagnosis, type Remedy } from "../../health/problem.js";
 import {
   FORK_MARK,
@@ -76,7 +77,7 @@ export class Recovery {
           .request(region, { kind: "report" })
           .catch((error: Error) => {
             if (error.cause instanceof RefusedError) throw error;
-            error.message += `; start it, or if it is lost, run nornicctl region give-up ${region}`;
+            error.message += `; start it, or if it is lost, run ${sh`nornicctl region give-up ${region}`}`;
             throw error;
           });
         return gate.check({ region, report });

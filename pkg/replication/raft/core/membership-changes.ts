@@ -1,4 +1,5 @@
 import type { NodeId } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { hasQuorum } from "../../quorum/index.js";
 import { advanceCommit } from "./commit.js";
@@ -101,7 +102,7 @@ function planChange(current: Membership, change: MemberChange): Planned {
     const { address, voter, placement = {} } = change;
     const other = memberAt(current, address);
     if (other !== undefined) {
-      const hint = `give the address of ${id}, or remove ${other} first: nornicctl member remove ${other}`;
+      const hint = `give the address of ${id}, or remove ${other} first: ${sh`nornicctl member remove ${other}`}`;
       return { code: "CONFLICT", reason: `${address} is the address of ${other}`, hint };
     }
     const promote = voter && !isRemote(current, placement);
@@ -116,7 +117,7 @@ function planChange(current: Membership, change: MemberChange): Planned {
     if (isVoter) return { code: "CONFLICT", reason: `${id} is already a voter` };
     if (isRemote(current, member)) {
       const reason = `${id} stays a learner: it is in region ${member.region}, and only the primary region votes`;
-      const hint = `to move the voters: nornicctl region promote ${member.region}`;
+      const hint = `to move the voters: ${sh`nornicctl region promote ${String(member.region)}`}`;
       return { code: "CONFLICT", reason, hint };
     }
     const learners = current.learners.map((entry) =>

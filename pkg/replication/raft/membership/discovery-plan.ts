@@ -1,4 +1,5 @@
 import { formatList, type NodeId } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import type { Health } from "../../replicator.js";
 import { bootstrapMembership, isVoter, type Membership, placementOf } from "../core/membership.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
@@ -77,7 +78,7 @@ function planJoin({ self, responses }: Survey): DiscoveryPlan | undefined {
   if (listed.address === self.address) return wait(awaitsLeader(self.address));
   return {
     kind: "duplicate",
-    reason: `cannot join: ${self.id} is already a member at ${listed.address}; give this node another id, or if it replaces that member: nornicctl member remove ${self.id}`,
+    reason: `cannot join: ${self.id} is already a member at ${listed.address}; give this node another id, or if it replaces that member: ${sh`nornicctl member remove ${self.id}`}`,
   };
 }
 
@@ -123,7 +124,7 @@ function waitForData({ self, report, responses, failures }: Survey): DiscoveryPl
     .find((id) => !asked.has(id) && !report.initialVoters?.includes(id));
   if (survivor === undefined) return undefined;
   return wait(
-    `${survivor} has data of this cluster; if a majority has lost its data, ${recoverOn(survivor)}; then add this node: nornicctl member add ${self.id} ${self.address}`,
+    `${survivor} has data of this cluster; if a majority has lost its data, ${recoverOn(survivor)}; then add this node: ${sh`nornicctl member add ${self.id} ${self.address}`}`,
   );
 }
 

@@ -1,4 +1,5 @@
 import { type JsonValue, parseRegionId } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { noMetrics } from "../../../runtime/index.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../../admin/commands.js";
 import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../../driver/mode.js";
@@ -87,7 +88,7 @@ export class PrimaryRegionMode extends RaftMode {
     const was = primaryRegionOf(membershipOf(state)) ?? null;
     if (state.leader === null && was !== null && was !== region) {
       const message = `region ${region} was not promoted: a switchover needs a leader in the primary region ${was}`;
-      const hint = `start or reconnect it; if it is lost, stop one node of ${region} and run nornicctl doctor --lost ${was} there`;
+      const hint = `start or reconnect it; if it is lost, stop one node of ${region} and run ${sh`nornicctl doctor --lost ${was}`} there`;
       throw new ReplicationError("NO_LEADER", message, { hint });
     }
     const since = { index: state.hard.commit, round: state.round };

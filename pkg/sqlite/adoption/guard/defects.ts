@@ -1,5 +1,6 @@
 /** What is wrong at an application's path, with the commands that keep either side. */
 
+import { sh } from "../../../base/shell.js";
 import type { Guard } from "./guard-file.js";
 
 export function guardDeleted(file: string): string {
@@ -7,7 +8,7 @@ export function guardDeleted(file: string): string {
 }
 
 export function guardReplaced(file: string): string {
-  return `${file} is not the replicated database, which lacks its content: a program has written or replaced it without the preload. Run mv ${file} ${file}.new, with its -wal file, and restart the node. That keeps the replicated database; to keep the file instead, then run nornicctl sqlite import ${file}.new`;
+  return `${file} is not the replicated database, which lacks its content: a program has written or replaced it without the preload. Run ${sh`mv ${file} ${file}.new`}, with its -wal file, and restart the node. That keeps the replicated database; to keep the file instead, then run ${sh`nornicctl sqlite import ${file}.new`}`;
 }
 
 export function notAdopted(file: string): string {

@@ -1,4 +1,5 @@
 import { formatList, type NodeId, type Term } from "../../../../base/index.js";
+import { sh } from "../../../../base/shell.js";
 import { takeoverDelayMs } from "../../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
 import { diskPressureReason } from "../../../driver/disk-conditions.js";
@@ -133,7 +134,7 @@ export function onSwitchover(turn: Turn, input: Of<"switchover">): void {
     const hint =
       best === null
         ? "start a standby and wait until it is in sync: nornicctl status"
-        : `hand over to ${best} instead: nornicctl switchover ${best}`;
+        : `hand over to ${best} instead: ${sh`nornicctl switchover ${best}`}`;
     refuse(turn, [input.ticket], code, reason, hint);
     return;
   }

@@ -1,4 +1,5 @@
 import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.js";
+import { sh } from "../../../../base/shell.js";
 import { PROBLEM_KINDS } from "../../../health/catalogue.js";
 import { byCommand, type Diagnosis, type Remedy } from "../../../health/problem.js";
 import type { LeaseRecord } from "../../../ports/index.js";
@@ -62,10 +63,10 @@ export const arbiterRefusal = (error: string): Failure =>
 export function failUnreachable(turn: Turn, ids: readonly NodeId[]): Decision {
   const [does, is, have] = ids.length === 1 ? ["does", "is", "it has"] : ["do", "are", "they have"];
   const names = formatList(ids);
-  const flags = turn.options.arbiter === "peer" ? "--force --others-stopped" : "--force";
+  const flags = turn.options.arbiter === "peer" ? ["--force", "--others-stopped"] : "--force";
   return fail(
     `${names} ${does} not answer and may have newer writes`,
-    `if ${names} ${is} stopped and you accept the loss of what only ${have}: nornicctl promote ${flags}`,
+    `if ${names} ${is} stopped and you accept the loss of what only ${have}: ${sh`nornicctl promote ${flags}`}`,
   );
 }
 
