@@ -12,7 +12,21 @@ export function parseExactJson(text: string): Json {
   JSON.parse(text);
   return JSON.parse(
     text.replace(STRING_OR_NUMBER, (token) => (token.startsWith('"') ? token : tagged(token))),
+    withoutInnerTags,
   );
+}
+
+/** The numbers inside a tag that the user typed have the type of that tag. */
+function withoutInnerTags(key: string, value: Json): Json {
+  if (key === "$point" && Array.isArray(value)) return value.map(plainNumber);
+  if (key === "$float") return Object(value).$float ?? plainNumber(value);
+  if (key === "$int") return typeof value === "number" ? `${value}` : (Object(value).$int ?? value);
+  return value;
+}
+
+function plainNumber(value: Json): Json {
+  const content = Object(value).$float ?? Object(value).$int;
+  return content === undefined ? value : Number(content);
 }
 
 /** The inverse of `parseExactJson`. A large FLOAT gets an exponent, or it would read as an INTEGER. */

@@ -29,6 +29,21 @@ it("the literal decides a number's type, and digits in strings stay text", () =>
   expect(() => parseExactJson("{a: 1}")).toThrow(SyntaxError);
 });
 
+it("a number inside a typed tag keeps the type of that tag", () => {
+  const typed = `[{"$point":[4326,10.0,59.0]}, {"$float":1.0}, {"$float":-0.0}, {"$float":"NaN"},
+    {"$float":9007199254740993}, {"$int":9007199254740993}, {"$int":5}, {"$$float":1.0}]`;
+  expect(parseExactJson(typed)).toEqual([
+    { $point: [4326, 10, 59] },
+    { $float: 1 },
+    { $float: "-0" },
+    { $float: "NaN" },
+    { $float: 2 ** 53 },
+    { $int: "9007199254740993" },
+    { $int: "5" },
+    { $$float: { $float: 1 } },
+  ]);
+});
+
 const a = { id: "a", labels: ["A b"], properties: { $$int: "1" } };
 const b = { id: "b", labels: [], properties: {} };
 const edge = { id: "e", from: "b", to: "a", type: "T", properties: { f: { $float: 2 } } };

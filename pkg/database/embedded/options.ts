@@ -35,6 +35,7 @@ export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly i
   omitsResults: INTERNAL,
   client: INTERNAL,
   isOrdered: INTERNAL,
+  isReadable: INTERNAL,
   if: { ...INTERNAL, ...strict(matching("in the operation, not in the options", () => false)) },
 });
 

@@ -191,6 +191,10 @@ class NodeService extends NodeAdminService implements Service {
     return this.#levels.allows(feature);
   }
 
+  hasReached(feature: LevelFeature): Promise<boolean> {
+    return this.#levels.hasReached(feature);
+  }
+
   settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void> {
     return this.#levels.settle({ signal, timeoutMs });
   }
@@ -296,7 +300,7 @@ class NodeService extends NodeAdminService implements Service {
     const isSimple =
       level <= LEVEL_FIRST && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
-      ? withId(encodeValidated(valid, formOf(options)), requestId)
+      ? withId(encodeValidated(valid, formOf(options), options.isReadable), requestId)
       : this.#prepare(plain, { operations: valid, level }, requestId, options);
     const receipt = await (options.isOrdered && !options.signal?.aborted
       ? this.#calls.send(prepared, options, (command, hold) =>
@@ -343,7 +347,10 @@ class NodeService extends NodeAdminService implements Service {
     const batch = options.omitsResults && (await toBatch());
     if (batch) return batch;
     try {
-      const list = (packs && encodePackedOperations(valid, form)) || encodeValidated(valid, form);
+      const { isReadable } = options;
+      const list =
+        (packs && encodePackedOperations(valid, form, isReadable)) ||
+        encodeValidated(valid, form, isReadable);
       return withId(list, requestId);
     } catch (error) {
       // A query's first write to an empty store arrives as a list, which may not fit in a command.

@@ -41,6 +41,12 @@ export class FormatLevels {
     return isFeatureEnabled(feature, await this.#currentLevel(FEATURE_LEVELS[feature]));
   }
 
+  async hasReached(feature: LevelFeature): Promise<boolean> {
+    if (!isFeatureEnabled(feature, this.#reached))
+      this.#reached = Math.max(this.#reached, (await this.#deps.storage.format?.())?.level ?? 0);
+    return isFeatureEnabled(feature, this.#reached);
+  }
+
   /**
    * Validates operations against the current format level.
    * @throws ReplicationError `INVALID` for an operation that needs a higher level

@@ -44,6 +44,8 @@ export interface WriteOptions {
   readonly client?: SessionClient | undefined;
   /** @deprecated Internal: the writes with this option are applied in call order. */
   readonly isOrdered?: boolean | undefined;
+  /** @internal The values come from JSON without types, so unchanged ones keep their stored type. */
+  readonly isReadable?: boolean | undefined;
 }
 
 export type RowWriteOptions = Pick<
@@ -133,6 +135,8 @@ export interface Service extends AdminService {
   settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void>;
   /** Whether the current format level allows the feature. */
   allows(feature: LevelFeature): Promise<boolean>;
+  /** Like `allows`, but asks no other node, so it stays false until this one has applied the level. */
+  hasReached(feature: LevelFeature): Promise<boolean>;
   /**
    * In a new cluster, first settles the format level.
    * @throws ReplicationError `INVALID` if the level predates tables

@@ -88,6 +88,8 @@ export const FEATURE_LEVELS = {
   largeCommands: 11,
   /** The claim of a commit may have `locks.packed`, which an earlier leader would ignore. */
   packedLocks: 11,
+  /** In a command marked `readable`, a value that is written back unchanged keeps its type. */
+  keptTypes: 14,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -11,6 +11,18 @@ export const NON_REPEATABLE_SUFFIX = ',"anew":true}';
 const NON_REPEATABLE_BYTES = [...Buffer.from(NON_REPEATABLE_SUFFIX)];
 
 /**
+ * Suffix that marks a command whose values come from JSON without types. The checksum omits it,
+ * because a request may be sent below format level 14 and retried at that level.
+ */
+export const READABLE_SUFFIX = ',"readable":true}';
+const READABLE_BYTES = [...Buffer.from(READABLE_SUFFIX)];
+
+const endsWith = (data: Buffer, suffix: readonly number[]): boolean =>
+  suffix.every((byte, at) => data[data.length - suffix.length + at] === byte);
+
+export const isReadableCommand = (data: Buffer): boolean => endsWith(data, READABLE_BYTES);
+
+/**
  * Returns the checksum of a batch of graph writes, used to detect a different request under a
  * reused id.
  * @returns undefined for other command types, and for commands marked with `NON_REPEATABLE_SUFFIX`
@@ -19,9 +31,9 @@ export function requestChecksum({
   type,
   data,
 }: Pick<Envelope, "type" | "data">): number | undefined {
-  if (type !== CommandType.batchWrite) return undefined;
-  const start = data.length - NON_REPEATABLE_BYTES.length;
-  return NON_REPEATABLE_BYTES.every((byte, at) => data[start + at] === byte)
-    ? undefined
-    : (splitPacked(data)?.checksum ?? crc32(data));
+  if (type !== CommandType.batchWrite || endsWith(data, NON_REPEATABLE_BYTES)) return undefined;
+  const packed = splitPacked(data);
+  if (packed !== undefined) return packed.checksum;
+  if (!isReadableCommand(data)) return crc32(data);
+  return crc32("}", crc32(data.subarray(0, -READABLE_BYTES.length)));
 }

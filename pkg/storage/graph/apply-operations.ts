@@ -6,6 +6,7 @@ import { canonicalText, labelsText } from "../canonical.js";
 import { findConstraintViolation } from "../index/constraint-check.js";
 import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
 import { STORAGE_LIMITS } from "../limits.js";
+import { withTypesOf } from "../values/kept-types.js";
 import { edgeKey, nodeKey } from "./command-keys.js";
 import type { DecodedCommand } from "./commands.js";
 import { areCreationsNew, isCreation } from "./creations.js";
@@ -51,7 +52,8 @@ export function* applyOperations(
   const { operations } = command;
   const results = new Array<OperationResult>(command.omitsResults ? 0 : operations.length);
   const areNew = operations.length > 1 && (yield* areCreationsNew(writeSet.base, operations));
-  const context = { version, charsMax, expect: command.expect, areNew };
+  const { expect, keepsTypes } = command;
+  const context = { version, charsMax, expect, keepsTypes, areNew };
   try {
     for (let at = 0, steps = 0; at < operations.length; at += 1) {
       const operation = operations[at] as Operation;
@@ -75,7 +77,7 @@ export function* applyOperations(
   }
 }
 
-interface CommandContext extends Pick<DecodedCommand, "expect"> {
+interface CommandContext extends Pick<DecodedCommand, "expect" | "keepsTypes"> {
   readonly version: number;
   readonly charsMax: number;
   /** The store is known to have none of the entities that the command creates. */
@@ -92,13 +94,13 @@ function applyOne(
     case "put_node":
       return putNode(writeSet, operation, context);
     case "patch_node":
-      return patchNode(writeSet, operation, version);
+      return patchNode(writeSet, operation, context);
     case "delete_node":
       return deleteNode(writeSet, operation, charsMax);
     case "put_edge":
       return putEdge(writeSet, operation, context);
     case "patch_edge":
-      return patchEdge(writeSet, operation, version);
+      return patchEdge(writeSet, operation, context);
     case "delete_edge":
       return deleteEdge(writeSet, operation);
     case "increment_node":
@@ -177,12 +179,12 @@ function checkName(operation: Step<"check">): string {
 function putNode(
   writeSet: WriteSet,
   op: Step<"put_node">,
-  { expect, version, areNew }: CommandContext,
+  { expect, keepsTypes, version, areNew }: CommandContext,
 ): OperationResult {
   const before = areNew && isCreation(op) ? writeSet.nodes.get(op.id)?.after : writeSet.node(op.id);
   checkExpected("node", op.id, before, expect);
   const labels = labelsText(op.labels ?? []);
-  const properties = propertiesText(op.properties, op.id);
+  const properties = propertiesText(written(op, before, keepsTypes), op.id);
   if (before?.properties === properties && before.labels === labels) {
     return result(op, "unchanged", before.version);
   }
@@ -190,10 +192,14 @@ function putNode(
   return result(op, before === undefined ? "created" : "updated", version);
 }
 
-function patchNode(writeSet: WriteSet, op: Step<"patch_node">, version: number): OperationResult {
+function patchNode(
+  writeSet: WriteSet,
+  op: Step<"patch_node">,
+  { keepsTypes, version }: CommandContext,
+): OperationResult {
   const before = writeSet.node(op.id) ?? notFound("node", op.id);
   const labels = op.labels === undefined ? before.labels : labelsText(op.labels);
-  const properties = patchedText(before.properties, op.properties, op.id);
+  const properties = patchedText(before.properties, written(op, before, keepsTypes), op.id);
   if (before.properties === properties && before.labels === labels) {
     return result(op, "unchanged", before.version);
   }
@@ -225,13 +231,13 @@ function deleteNode(
 function putEdge(
   writeSet: WriteSet,
   op: Step<"put_edge">,
-  { expect, version, areNew }: CommandContext,
+  { expect, keepsTypes, version, areNew }: CommandContext,
 ): OperationResult {
   const before = areNew && isCreation(op) ? writeSet.edges.get(op.id)?.after : writeSet.edge(op.id);
   checkExpected("edge", op.id, before, expect);
   const fromKey = writeSet.endKey(op.from) ?? missingEnd(op.id, op.from);
   const toKey = writeSet.endKey(op.to) ?? missingEnd(op.id, op.to);
-  const properties = propertiesText(op.properties, op.id);
+  const properties = propertiesText(written(op, before, keepsTypes), op.id);
   if (
     before?.properties === properties &&
     before.from === op.from &&
@@ -254,9 +260,13 @@ function missingEnd(edge: string, node: string): never {
   throw refuse("CONFLICT", `edge "${edge}" needs node "${node}", which does not exist`);
 }
 
-function patchEdge(writeSet: WriteSet, op: Step<"patch_edge">, version: number): OperationResult {
+function patchEdge(
+  writeSet: WriteSet,
+  op: Step<"patch_edge">,
+  { keepsTypes, version }: CommandContext,
+): OperationResult {
   const before = writeSet.edge(op.id) ?? notFound("edge", op.id);
-  const properties = patchedText(before.properties, op.properties, op.id);
+  const properties = patchedText(before.properties, written(op, before, keepsTypes), op.id);
   if (before.properties === properties) return result(op, "unchanged", before.version);
   writeSet.setEdge(op.id, before, edgeRecord({ ...before, properties, version }));
   return result(op, "updated", version);
@@ -376,6 +386,17 @@ function checkExpected(
     throw refuse("CONFLICT", `${kind} "${id}" already exists`);
   }
   if (expect === "present" && before === undefined) notFound(kind, id);
+}
+
+/** The properties that an operation writes over those of `before`. */
+function written(
+  { properties }: { readonly properties?: Properties | undefined },
+  before: { readonly properties: string } | undefined,
+  keepsTypes: boolean | undefined,
+): Properties | undefined {
+  if (!keepsTypes || properties === undefined || !before?.properties.includes('"$'))
+    return properties;
+  return withTypesOf(JSON.parse(before.properties), properties);
 }
 
 function propertiesText(properties: Properties | undefined, id: string): string {

@@ -13,7 +13,11 @@ import {
 import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
-import { NON_REPEATABLE_SUFFIX } from "../apply/request-checksum.js";
+import {
+  isReadableCommand,
+  NON_REPEATABLE_SUFFIX,
+  READABLE_SUFFIX,
+} from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { checkJsonValues } from "../json-values.js";
 import { STORAGE_LIMITS } from "../limits.js";
@@ -37,6 +41,8 @@ export interface DecodedCommand {
   readonly expect?: "absent" | "present" | undefined;
   /** The command's result is an empty list, instead of one item per operation. */
   readonly omitsResults?: boolean | undefined;
+  /** @internal A value that equals the readable form of the stored one keeps its type. */
+  readonly keepsTypes?: boolean | undefined;
   readonly refusal?: Refusal | undefined;
 }
 
@@ -59,9 +65,16 @@ type Form = keyof typeof FORMS;
  * Encodes operations that passed `validateOperations`, without checking their values again.
  * @throws ReplicationError `TOO_LARGE`
  */
-export function encodeValidated(operations: readonly Operation[], form: Form): EncodedCommand {
-  return encoded(FORMS[form](operations));
+export function encodeValidated(
+  operations: readonly Operation[],
+  form: Form,
+  isReadable = false,
+): EncodedCommand {
+  return encoded(marked(FORMS[form](operations), isReadable));
 }
+
+const marked = (text: string, isReadable: boolean): string =>
+  isReadable ? text.slice(0, -1) + READABLE_SUFFIX : text;
 
 function checkAndEncode(operations: readonly Operation[], form: Form): EncodedCommand {
   for (let at = 0; at < operations.length; at += 1)
@@ -117,11 +130,14 @@ export function encodeQueryWrites(operations: readonly Operation[]): EncodedComm
 export function encodePackedOperations(
   operations: readonly Operation[],
   like: Form,
+  isReadable = false,
 ): EncodedCommand | undefined {
   const packed = packOperations(operations);
   if (packed === undefined) return undefined;
   const text = JSON.stringify(packed.fields);
-  const json = Buffer.from(like === "query" ? text.slice(0, -1) + NON_REPEATABLE_SUFFIX : text);
+  const json = Buffer.from(
+    like === "query" ? text.slice(0, -1) + NON_REPEATABLE_SUFFIX : marked(text, isReadable),
+  );
   const checksum = like === "canonical" ? crc32(FORMS.canonical(operations)) : 0;
   return encoded(joinPacked({ checksum, binary: packed.binary, json }));
 }
@@ -152,7 +168,8 @@ export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   if (refusal !== undefined) return { requestId, timestampMs, operations: [], refusal };
   try {
     const { operations, expect, omitsResults } = decodeData(envelope.type, envelope.data, level);
-    return { requestId, timestampMs, operations, expect, omitsResults };
+    const keepsTypes = isFeatureEnabled("keptTypes", level) && isReadableCommand(envelope.data);
+    return { requestId, timestampMs, operations, expect, omitsResults, keepsTypes };
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
     const { code, message } = error;

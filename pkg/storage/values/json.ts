@@ -1,6 +1,7 @@
 import type { JsonObject, JsonValue } from "../../base/index.js";
+import { ValueError } from "./error.js";
 import { Float, toNumber } from "./numbers.js";
-import { fromStored, setOwn, toStored } from "./stored.js";
+import { fromStored, setOwn, type Tag, toStored } from "./stored.js";
 import {
   type EdgeValue,
   isList,
@@ -74,31 +75,58 @@ function readable(value: Exclude<Value, null | boolean | string>): JsonValue {
 /**
  * Parses a value from client JSON. In `readable` format, a string always stays a string, and keys
  * may begin with `$`. In `exact` format, such keys are type tags.
- * @param before the value being replaced. It is returned if the JSON equals its `readable` form, so
- * that a date that a client reads and writes back does not become a string.
- * @throws ValueError `DATA` for an unknown tag
+ * @throws ValueError for an unknown tag, or content that is invalid for its tag
  */
-export function fromJson(json: JsonValue, format: JsonFormat, before: Value = null): Value {
-  if (format === "exact") return fromStored(json);
-  if (before !== null && typeof before !== "string" && hasReadableForm(before, json)) return before;
+export function fromJson(json: JsonValue, format: JsonFormat): Value {
+  if (format === "exact") {
+    checkTags(json);
+    return fromStored(json);
+  }
   if (json === null || typeof json === "string" || typeof json === "boolean") return json;
   if (typeof json === "number") return json + 0;
-  if (Array.isArray(json)) {
-    const old = isList(before) ? before : [];
-    return json.map((item, at) => fromJson(item as JsonValue, format, old[at] ?? null));
-  }
-  const old = isMap(before) ? before : new Map<string, Value>();
-  return new Map(
-    Object.entries(json).map(([key, item]) => [key, fromJson(item, format, old.get(key) ?? null)]),
-  );
+  if (Array.isArray(json)) return json.map((item) => fromJson(item as JsonValue, format));
+  return new Map(Object.entries(json).map(([key, item]) => [key, fromJson(item, format)]));
 }
 
-function hasReadableForm(value: Value, json: JsonValue): boolean {
-  if (isList(value) || isMap(value)) return false; // the caller compares their elements
-  const shown = toJson(value, "readable");
-  if (shown === null || typeof shown !== "object") return shown === json;
-  if (json === null || typeof json !== "object" || Array.isArray(json)) return false;
-  const [a, b] = [shown as JsonObject, json as JsonObject];
-  const keys = Object.keys(a);
-  return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key]);
+const matches = (pattern: RegExp) => (content: JsonValue) =>
+  typeof content === "string" && pattern.test(content);
+const FLOAT_TEXT = matches(/^(NaN|-?(Infinity|\d+(\.\d+)?([eE][+-]?\d+)?))$/);
+const ISO_8601 = [
+  "a string in ISO 8601",
+  (content: JsonValue) => typeof content === "string",
+] as const;
+
+/** What each tag holds. `fromStored` trusts that, and would read `{"$float":"x"}` as NaN. */
+const TAG_CONTENTS: Readonly<Record<Tag, readonly [string, (content: JsonValue) => boolean]>> = {
+  $int: ["a string of digits", matches(/^[+-]?\d{1,40}$/)],
+  $float: [
+    'a number, "NaN", "Infinity", "-Infinity" or "-0"',
+    (content) => typeof content === "number" || FLOAT_TEXT(content),
+  ],
+  $bytes: ["a string in Base64", matches(/^[\w+/-]*={0,2}$/)],
+  $point: [
+    "a list of an SRID and two or three coordinates",
+    (content) => Array.isArray(content) && [3, 4].includes(content.length),
+  ],
+  $date: ISO_8601,
+  $time: ISO_8601,
+  $localtime: ISO_8601,
+  $datetime: ISO_8601,
+  $localdatetime: ISO_8601,
+  $duration: ISO_8601,
+};
+
+function checkTags(json: JsonValue): void {
+  if (typeof json !== "object" || json === null) return;
+  const keys = Array.isArray(json) ? [] : Object.keys(json);
+  const [tag = ""] = keys;
+  if (keys.length !== 1 || !/^\$[^$]/.test(tag)) {
+    for (const item of Object.values(json)) checkTags(item);
+    return;
+  }
+  if (!Object.hasOwn(TAG_CONTENTS, tag))
+    throw new ValueError("DATA", `${tag.slice(0, 40)} is not a type; write $$ for the $ of a key`);
+  const [expected, isValid] = TAG_CONTENTS[tag as Tag];
+  if (!isValid((json as JsonObject)[tag] as JsonValue))
+    throw new ValueError("DATA", `${tag} needs ${expected}`);
 }

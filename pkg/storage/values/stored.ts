@@ -27,7 +27,7 @@ import {
  * with a single `$`. User keys that start with `$` are escaped with a second one, so they never
  * collide with a tag.
  */
-type Tag =
+export type Tag =
   | "$float"
   | "$int"
   | "$date"

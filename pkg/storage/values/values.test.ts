@@ -21,6 +21,7 @@ import {
   toStored,
   type Value,
 } from "./index.js";
+import { withTypesOf } from "./kept-types.js";
 
 const anyNumber = fc.oneof(anyInteger, anyFloat);
 /** Generates pairs of values that are often nearly equal. */
@@ -86,7 +87,28 @@ describe("JSON", () => {
     );
   });
 
-  it("is plain data without tags, and a value written back unchanged keeps its type", () => {
+  it("a value that is written back in readable form keeps its type", () => {
+    fc.assert(
+      fc.property(anyStorable, (value) => {
+        const written = toStored(fromJson(toJson(value, "readable"), "readable"));
+        const before = { value: toStored(value) };
+        expect(withTypesOf(before, { value: written })).toEqual(before);
+      }),
+    );
+  });
+
+  it("so does an element that has moved, but not a changed value or a malformed tag", () => {
+    const day = { $date: "2026-01-31" };
+    const before = { days: ["x", day, { at: day }], day, bad: { $int: "x" }, odd: { $when: 1 } };
+    const days = [{ at: "2026-01-31" }, "2026-02-01", "x", "2026-01-31"];
+    const others = { day: "2026-02-01", bad: "x", odd: 1 };
+    expect(withTypesOf(before, { days, ...others })).toEqual({
+      days: [{ at: day }, "2026-02-01", "x", day],
+      ...others,
+    });
+  });
+
+  it("is plain data without tags", () => {
     const before = new Map<string, Value>([
       ["born", new DateValue(0)],
       ["$ref", new Float(1)],
@@ -94,7 +116,6 @@ describe("JSON", () => {
     ]);
     const shown = { born: "1970-01-01", $ref: 1, big: "1152921504606846976" };
     expect(toJson(before, "readable")).toEqual(shown);
-    expect(fromJson(shown, "readable", before)).toEqual(before);
     expect(fromJson(shown, "readable")).toEqual(new Map(Object.entries(shown)));
     expect(fromJson({ $date: "1970-01-01" }, "readable")).toEqual(
       new Map([["$date", "1970-01-01"]]),

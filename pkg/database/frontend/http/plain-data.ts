@@ -1,5 +1,5 @@
 import { invalid } from "../../../admin/invalid-field.js";
-import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { JsonValue } from "../../../base/index.js";
 import { ValueError } from "../../../storage/values/error.js";
 import { fromJson, type JsonFormat, toJson } from "../../../storage/values/json.js";
 import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.js";
@@ -34,28 +34,12 @@ function typed(properties: unknown, field: string): unknown {
   for (const [name, value] of Object.entries(properties)) {
     try {
       if (/^\$(?!\$)/.test(name)) throw new ValueError("DATA", "with types=exact write $$ for $");
-      setOwn(stored, name, toStored(fromStored(value as JsonValue)));
+      setOwn(stored, name, toStored(fromJson(value as JsonValue, "exact")));
     } catch (error) {
       if (!(error instanceof ValueError)) throw error;
       const where = `${field}.${name}`;
       throw invalid(where, error.message);
     }
-  }
-  return stored;
-}
-
-/**
- * Converts plain JSON properties to their stored form. A value that the client writes back
- * unchanged keeps its stored type, which plain JSON hides: a date appears as a string, and 1.0 as
- * 1.
- * @param before - the stored properties that the client read
- */
-export function withTypesOf(before: JsonObject, properties: Fields): JsonObject {
-  const stored: Record<string, JsonValue> = {};
-  for (const [name, value] of Object.entries(properties)) {
-    const key = storedName(name);
-    const old = Object.hasOwn(before, key) ? fromStored(before[key] as JsonValue) : null;
-    setOwn(stored, key, toStored(fromJson(value as JsonValue, "readable", old)));
   }
   return stored;
 }
@@ -71,17 +55,11 @@ export function isMap(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-const hasDollarKey = (value: unknown) => hasKey(value, (key) => key.startsWith("$"));
-
-/** Whether a stored value contains a type tag. Escaped user keys start with `$$`. */
-export const hasTag = (stored: unknown) =>
-  hasKey(stored, (key) => key.startsWith("$") && !key.startsWith("$$"));
-
-function hasKey(value: unknown, matches: (key: string) => boolean): boolean {
+function hasDollarKey(value: unknown): boolean {
   if (typeof value !== "object" || value === null) return false;
-  if (Array.isArray(value)) return value.some((item) => hasKey(item, matches));
+  if (Array.isArray(value)) return value.some(hasDollarKey);
   const map = value as Fields;
-  for (const key in map) if (matches(key) || hasKey(map[key], matches)) return true;
+  for (const key in map) if (key.startsWith("$") || hasDollarKey(map[key])) return true;
   return false;
 }
 

@@ -575,14 +575,39 @@ describe("ordinary clients and proxies", () => {
     expect((await httpRequest("GET", exact)).body.properties).toMatchObject({
       born: { $date: "1815-12-11" },
     });
-    await httpRequest("PUT", "/nodes/a", { properties: { born: "1815-12-11" } });
+    await httpRequest("PUT", exact, { properties: { born: "1815-12-11" } });
     expect((await httpRequest("GET", exact)).body.properties).toEqual({ born: "1815-12-11" });
 
-    for (const born of [{ $date: "1815-13-10" }, { $when: "then" }]) {
+    for (const born of [{ $date: "1815-13-10" }, { $when: "then" }, { $int: "x" }]) {
       const refused = await httpRequest("PUT", exact, { properties: { born } });
       expect(refused.body).toMatchObject({ code: "INVALID", field: "properties.born" });
     }
     expect((await httpRequest("GET", "/nodes/a?types=all")).body.field).toBe("types");
+  });
+
+  it("values that are written back without a version keep their types too", async () => {
+    const typed = {
+      day: { $date: "2026-01-31" },
+      one: { $float: 1 },
+      big: { $int: "9007199254740993" },
+      vector: [{ $float: 1 }, ...Array(99).fill(0.5)],
+    };
+    const entities = { "/nodes/a": {}, "/edges/e": { from: "a", to: "a", type: "T" } };
+    for (const [path, fields] of Object.entries(entities)) {
+      await httpRequest("PUT", `${path}?types=exact`, { ...fields, properties: typed });
+      const shown = (await httpRequest("GET", path)).body.properties as object;
+      const [op, id] = path === "/nodes/a" ? ["put_node", "a"] : ["put_edge", "e"];
+      const edited = (n: number) => ({ properties: { ...shown, n } });
+      for (const [n, write] of [
+        () => httpRequest("PUT", path, { ...fields, ...edited(0) }),
+        () => httpRequest("PATCH", path, edited(1), { "idempotency-key": path }),
+        () => httpRequest("POST", "/commands", { commands: [{ op, id, ...fields, ...edited(2) }] }),
+      ].entries()) {
+        await write();
+        const { body } = await httpRequest("GET", `${path}?types=exact`);
+        expect(body.properties).toEqual({ ...typed, n });
+      }
+    }
   });
 
   it("caches must revalidate responses", async () => {

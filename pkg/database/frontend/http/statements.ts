@@ -10,8 +10,11 @@ import {
   fromJson,
   type JsonFormat,
   toStoredMap,
+  type Value,
+  ValueError,
   type ValueMap,
 } from "../../../storage/values/index.js";
+import { plainName } from "../../../storage/values/stored.js";
 import {
   executionBytes,
   isReadOnlyRequest,
@@ -68,7 +71,7 @@ export function parseStatementRequest(
   const values =
     typeof format === "function"
       ? format(parameters)
-      : (fromJson(parameters ?? {}, format) as ValueMap);
+      : parseParameters((parameters ?? {}) as JsonObject, format);
   return {
     statement,
     parameters: toStoredMap(values),
@@ -76,6 +79,19 @@ export function parseStatementRequest(
     bookmarks,
     openMsMax: seconds === null ? undefined : seconds * 1_000,
   };
+}
+
+/** The map itself is never read as a tagged value. */
+function parseParameters(parameters: JsonObject, format: JsonFormat): ValueMap {
+  const values = new Map<string, Value>();
+  for (const [name, json] of Object.entries(parameters)) {
+    try {
+      values.set(format === "exact" ? plainName(name) : name, fromJson(json, format));
+    } catch (error) {
+      throw error instanceof ValueError ? invalid(`parameters.${name}`, error.message) : error;
+    }
+  }
+  return values;
 }
 
 /** A principal without the role `write` always gets a read-only transaction. */

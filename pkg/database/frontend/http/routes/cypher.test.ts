@@ -388,3 +388,25 @@ describe("Neo4j's Query API", () => {
     expect(json.data.values).toEqual([["writer", ["write"]]]);
   });
 });
+
+it.each([
+  { $date: "31.01.2026" },
+  { $date: 5 },
+  { $duration: "1h" },
+  { $ref: "#/a" },
+  { $int: "1.5" },
+  { $int: "" },
+  { $int: "9223372036854775808" },
+  { $float: "one" },
+  { $bytes: "not Base64!" },
+  { $point: [4326, 1] },
+  [{ nested: { $point: [1, 2, 3] } }],
+])("the invalid typed parameter %j is refused by name, before the statement runs", async (when) => {
+  const body = { statement: "RETURN 1", parameters: { valid: { $float: 1 }, when } };
+  const response = await httpRequest("/query?types=exact", body);
+  expect(await response.json()).toMatchObject({
+    status: 400,
+    field: "parameters.when",
+    outcome: "not_applied",
+  });
+});

@@ -16,7 +16,7 @@ import {
 import type { HttpContext } from "../database-context.js";
 import { toStoredData } from "../plain-data.js";
 import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
-import { storedOperations } from "./write-back.js";
+import { withStoredTypes } from "./write-back.js";
 
 /** Applies one operation with the request's preconditions and sends the response. */
 export async function writeOne(
@@ -102,12 +102,14 @@ async function write(
   const redirect = booleanParam(query, "redirect");
   if (redirect && (await redirectFromFollower(context, request, reply))) return undefined;
   try {
-    const found =
-      jsonFormatParam(query) === "exact"
-        ? { operations: toStoredData(operations, "exact"), depends: false }
-        : storedOperations(context.service, operations);
-    const { operations: stored, depends } = found instanceof Promise ? await found : found;
-    return await context.service.write(stored, depends ? { isQuery: true, ...options } : options);
+    const { service } = context;
+    const format = jsonFormatParam(query);
+    const stored = toStoredData(operations, format);
+    if (format === "exact") return await service.write(stored, options);
+    if (await service.hasReached("keptTypes"))
+      return await service.write(stored, { isReadable: true, ...options });
+    const { operations: typed, depends } = await withStoredTypes(service, stored);
+    return await service.write(typed, depends ? { isQuery: true, ...options } : options);
   } catch (error) {
     if (redirect && (await redirectToLeader(context, request, reply, error))) return undefined;
     throw renamed(error, rename);

@@ -1,10 +1,16 @@
+/**
+ * Below format level 14, replicas do not keep the types of values that are written back. This node
+ * does it instead, for operations that name the version that their client read.
+ */
+
 import type { JsonObject } from "../../../../base/index.js";
+import { withTypesOf } from "../../../../storage/values/kept-types.js";
 import type { Service } from "../../../service/index.js";
-import { type Fields, hasTag, isMap, toStoredData, withTypesOf } from "../plain-data.js";
+import { type Fields, isMap } from "../plain-data.js";
 
 interface WriteBack {
   readonly id: string;
-  readonly properties: Fields;
+  readonly properties: JsonObject;
   /** The version of the entity that the client read. */
   readonly version: unknown;
 }
@@ -18,32 +24,18 @@ interface StoredOperations {
   readonly depends: boolean;
 }
 
-/**
- * Converts write operations from plain JSON to the typed JSON used in storage. An operation with an
- * expected version is a read-modify-write, so values that the client did not change keep their
- * stored type: a date that the client read as a string stays a date.
- */
-export function storedOperations(
+/** @param operations - in stored form, without type tags */
+export async function withStoredTypes(
   service: Service,
   operations: unknown,
-): StoredOperations | Promise<StoredOperations> {
-  const plain = toStoredData(operations, "readable");
-  if (!Array.isArray(operations) || !operations.some(asWriteBack)) {
-    return { operations: plain, depends: false };
-  }
-  return withStoredTypes(service, operations, [...(plain as unknown[])]);
-}
-
-async function withStoredTypes(
-  service: Service,
-  operations: readonly Fields[],
-  stored: unknown[],
 ): Promise<StoredOperations> {
+  if (!Array.isArray(operations)) return { operations, depends: false };
+  const stored: unknown[] = [...operations];
   let depends = false;
   for (const [at, operation] of operations.entries()) {
     const put = asWriteBack(operation);
     const before = put && (await propertiesOf(service, operation, put));
-    if (!put || !before || !hasTag(before)) continue;
+    if (!put || !before || !/"\$(?!\$)/.test(JSON.stringify(before))) continue;
     stored[at] = { ...operation, properties: withTypesOf(before, put.properties) };
     depends = true;
   }
@@ -55,7 +47,7 @@ function asWriteBack(operation: unknown): WriteBack | undefined {
   const { id, properties, if: guard } = operation;
   const version = isMap(guard) ? guard.version : operation.version;
   if (version === undefined || typeof id !== "string" || !isMap(properties)) return undefined;
-  return { id, properties, version };
+  return { id, properties: properties as JsonObject, version };
 }
 
 /**

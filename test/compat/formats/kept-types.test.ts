@@ -1,0 +1,30 @@
+import { expect, it } from "vitest";
+import { openSqliteStorage } from "../../../pkg/api/storage.js";
+import { encodePackedOperations, encodeValidated } from "../../../pkg/storage/graph/commands.js";
+import { expectFixture } from "./fixture.js";
+import { openStateLog, readStored } from "./state-log.js";
+
+const put = (properties) => [{ op: "put_node", id: "a", properties }];
+const TYPED = put({
+  day: { $date: "2026-01-31" },
+  list: [{ $float: 1 }, { $int: "9007199254740993" }],
+});
+const SHOWN = put({ day: "2026-01-31", list: ["9007199254740993", 1, 2] });
+
+it("format level 14 pins readable commands, and a retry across that level is no other request", async () => {
+  const { apply, raiseLevel, path } = await openStateLog((path) =>
+    openSqliteStorage({ path, threads: "single" }),
+  );
+  const readable = encodeValidated(SHOWN, "canonical", true);
+  const packed = encodePackedOperations(put({ v: Array(64).fill(0.5) }), "canonical", true);
+  const cases = { readable: readable.data, packed: packed.data };
+  for (const level of [13, 14]) {
+    await raiseLevel(level);
+    await apply(encodeValidated(TYPED, "plain"));
+    await apply(readable);
+    Object.assign(cases, readStored(path, { [`level ${level}`]: "SELECT properties FROM nodes" }));
+    const retried = await apply(encodeValidated(SHOWN, "canonical", level === 14), "retried");
+    expect(retried).toMatchObject({ replayed: level === 14, ok: true });
+  }
+  expectFixture("kept-types", cases);
+});
