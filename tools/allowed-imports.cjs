@@ -62,7 +62,7 @@ module.exports = {
   // The database
   "pkg/database/csv": "storage/values",
   "pkg/database/cypher": "storage/values storage/fulltext storage/{graph-source,keyed-graph}",
-  "pkg/database/sql": "storage/values database/csv",
+  "pkg/database/sql": "replication/replicator storage/values database/csv",
   "pkg/database/transfer": `runtime ${PORTS} storage database/csv`,
   "pkg/database/txn": "runtime replication storage",
   "pkg/database/service": `runtime replication state-machine/idempotency-cache admin storage

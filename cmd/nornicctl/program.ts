@@ -441,7 +441,10 @@ function addStandbyCommands(program: Command, { online }: Actions): void {
   program
     .command("promote")
     .description("promotes this standby to primary; refused if writes would be lost")
-    .option("--force", "promote even if acknowledged writes may be lost")
+    .option(
+      "--force",
+      "promote even if acknowledged writes may be lost; the primary must be stopped first",
+    )
     .option("--others-stopped", "confirm that all other nodes of the pair are stopped")
     .action(online(promote));
   program

@@ -79,8 +79,6 @@ export interface ClusterConfig {
    */
   readonly writeConsistency: NonNullable<Values["cluster.write_consistency"]>;
   readonly readConsistency: ReadLevel;
-  /** Present in a pair if `readConsistency` was set, and is not merely the default. */
-  readonly isReadConsistencySet?: true;
 }
 
 export interface RaftConfig {
@@ -340,10 +338,6 @@ export function withPrimaryRegion(config: Config, primary: string): Config {
   return deepFreeze({ ...config, raft, region: { ...config.region, primary } });
 }
 
-export function defaultReadLevel(mode: Mode): ReadLevel {
-  return mode === "raft" || mode === "multi_region" ? "LEADER" : "ONE";
-}
-
 export function buildConfig(v: Values, derived: Derived): Config {
   const config = fromValues(v, derived);
   const primary = config.mode === "multi_region" && v["cluster.primary_region"];
@@ -407,8 +401,7 @@ function fromValues(v: Values, derived: Derived): Config {
       isReplicationApart: v["cluster.threads"] === "worker",
       writeConsistency:
         v["cluster.write_consistency"] ?? (mode === "ha_standby" ? "ONE" : "QUORUM"),
-      readConsistency: v["cluster.read_consistency"] ?? defaultReadLevel(mode),
-      ...(mode === "ha_standby" && v["cluster.read_consistency"] && { isReadConsistencySet: true }),
+      readConsistency: v["cluster.read_consistency"] ?? (mode === "standalone" ? "ONE" : "LEADER"),
     },
     logKeeping: buildLogKeeping(v),
     raft: buildRaft(v),

@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { readLevelDefaults, renderReference, renderSchema } from "./render.js";
+import { renderReference, renderSchema } from "./render.js";
 
 const OPEN = "<!-- settings: generated, do not edit -->";
 const CLOSE = "<!-- end of settings -->";
@@ -16,7 +16,7 @@ function between(page: string): { before: string; inside: string; after: string 
 describe("generated files", () => {
   it("the reference page matches the settings table", () => {
     const { before, inside, after } = between(readFileSync(PAGE, "utf8"));
-    const table = `\n\n${renderReference()}\n\nReads by default: ${readLevelDefaults()}.\n\n`;
+    const table = `\n\n${renderReference()}\n\n`;
     if (process.env.UPDATE === "1") writeFileSync(PAGE, `${before}${table}${after}`);
     else expect(inside).toBe(table);
   });

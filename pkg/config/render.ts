@@ -1,7 +1,6 @@
 import { stringify } from "yaml";
 import { MODES } from "../replication/replicator.js";
 import { formatHostPort } from "./address.js";
-import { defaultReadLevel } from "./config.js";
 import type { LoadedConfig } from "./load.js";
 import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
 
@@ -41,9 +40,7 @@ function scalar(value: string): string {
 export function shownValue(loaded: LoadedConfig, name: SettingName): string | null {
   if (name === "cluster.data_dir") return loaded.config.cluster.dataDir;
   if (name === "cluster.advertise_addr") return formatHostPort(loaded.config.cluster.advertise);
-  // In a pair, setting the default level changes the reads of libSQL clients, so it stays unset.
-  if (name === "cluster.read_consistency" && loaded.config.mode !== "ha_standby")
-    return loaded.config.cluster.readConsistency;
+  if (name === "cluster.read_consistency") return loaded.config.cluster.readConsistency;
   const value: unknown = loaded.values[name] ?? null;
   return value === null ? null : settingOf(name).kind.format(value);
 }
@@ -136,9 +133,4 @@ export function renderSchema(): Schema {
     };
   }
   return root;
-}
-
-/** The default read consistency of each mode, for the documentation. */
-export function readLevelDefaults(): string {
-  return MODES.map((mode) => `\`${mode}\` ${defaultReadLevel(mode)}`).join(", ");
 }

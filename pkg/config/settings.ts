@@ -717,7 +717,7 @@ export const SETTINGS = {
   "cluster.read_consistency": optional(
     choice(...READ_LEVELS),
     "Consistency level of a read that does not specify its own.",
-    { defaultNote: "ONE; LEADER in raft and multi_region" },
+    { defaultNote: "LEADER; ONE in standalone" },
   ),
 
   "cluster.tls.enabled": setting(bool, "false", "Enable TLS between nodes.", { modes: CLUSTERED }),

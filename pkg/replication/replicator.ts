@@ -100,6 +100,9 @@ export interface WriteOptions extends ApplyOptions {
 export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] as const;
 export type ReadLevel = (typeof READ_LEVELS)[number];
 
+/** Whether a read at this level needs no other node, and may therefore be stale. */
+export const isLocalLevel = (level: ReadLevel): boolean => level === "ONE" || level === "LOCAL_ONE";
+
 /** A log position, with the id of the timeline that wrote it if that is known. */
 export interface Bookmark extends Position {
   /** A read is rejected if this node has another entry at that position. */

@@ -10,7 +10,6 @@ import { type Figures, median } from "./support/report.js";
 const STARTS = 5;
 const CASES = {
   "driver read": ["plain read"],
-  "driver follower reads, 20": ["driver follower reads, 1"],
   "driver write": ["openSqlite write, 1"],
   "driver write, sqlite3": ["openSqlite write, 1"],
 };

@@ -93,10 +93,10 @@ function subjectOf(name: string): string {
   return subject === "plain" ? "openSqlite" : subject;
 }
 
-/** Runs a case on the leader, unless it names a follower. `cpuCores` covers all three nodes. */
+/** Runs a case on the leader. `cpuCores` covers all three nodes. */
 async function measure(nodes: readonly ChildProcess[], name: string): Promise<Measured> {
   const ask = <T>(what: string) => Promise.all(nodes.map((node) => request<T>(node, what)));
-  const node = nodes[(await ask("leads")).indexOf(!name.startsWith("follower"))] as ChildProcess;
+  const node = nodes[(await ask("leads")).indexOf(true)] as ChildProcess;
   await ask("cores");
   const measured = await request<Measured>(node, name);
   return { ...measured, cpuCores: (await ask<number>("cores")).reduce((sum, one) => sum + one) };

@@ -281,7 +281,7 @@ async function settled(
  * expired.
  */
 async function promoted(standby: RaftNode): Promise<void> {
-  const answer = await standby.post("/admin/promote", {});
+  const answer = await standby.post("/admin/promote", { others_stopped: true });
   expect(answer).toMatchObject({ status: 200 });
 }
 

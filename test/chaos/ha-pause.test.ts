@@ -112,7 +112,7 @@ const queuedId = (round: number, at: number) => `queued-${round}-${at}`;
 
 async function promoted(standby: RaftNode): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
-    const answer = await standby.post("/admin/promote", {});
+    const answer = await standby.post("/admin/promote", { others_stopped: true });
     if (answer.status === 200) return;
     if (attempt >= TRIES_MAX) throw new Error(`not promoted: ${JSON.stringify(answer)}`);
     await sleep(RETRY_MS);

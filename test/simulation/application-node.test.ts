@@ -258,16 +258,19 @@ describe("watch", () => {
   });
 });
 
-it.each(REPLICATED)("SM-20 %s: a follower reads its own writes by default", async (mode) => {
-  const settings = mode === "raft" ? { NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE" } : ASYNC;
-  const cluster = await MachineCluster.start(journal, mode, settings);
-  const { node } = cluster.follower;
-  for (let count = 1; count <= 10; count += 1) {
-    expect(await cluster.run(node.apply("x").then(() => node.read(({ length }) => length)))).toBe(
-      count,
-    );
-  }
-});
+it.each(REPLICATED)(
+  "SM-20 %s: a follower reads its own writes at the default level ONE",
+  async (mode) => {
+    const settings = { NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE", ...(mode !== "raft" && ASYNC) };
+    const cluster = await MachineCluster.start(journal, mode, settings);
+    const { node } = cluster.follower;
+    for (let count = 1; count <= 10; count += 1) {
+      expect(await cluster.run(node.apply("x").then(() => node.read(({ length }) => length)))).toBe(
+        count,
+      );
+    }
+  },
+);
 
 describe("a large state", () => {
   let hashes = 0;

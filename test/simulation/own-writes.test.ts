@@ -2,10 +2,11 @@ import { expect, it } from "vitest";
 import { WITNESS } from "../../pkg/simulation/topology.js";
 import { ReleaseCluster, set, store } from "../support/release-cluster.js";
 
+const AT_ONE = { NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE" };
 const keysOn = (cluster: ReleaseCluster, name: string): Promise<string[]> =>
   cluster.run(cluster.node(name).read(({ values }) => [...values.keys()]));
 const asyncPair = (): Promise<ReleaseCluster> =>
-  ReleaseCluster.of("ha_standby", store, { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" });
+  ReleaseCluster.of("ha_standby", store, { ...AT_ONE, NORNICDB_CLUSTER_HA_SYNC_MODE: "async" });
 
 it("SM-20 a former primary serves reads after a failover has lost its writes", async () => {
   const cluster = await asyncPair();
@@ -21,7 +22,7 @@ it("SM-20 a former primary serves reads after a failover has lost its writes", a
 });
 
 it("SM-20 a standby names the forwarded write that it lacks, until it is promoted", async () => {
-  const cluster = await ReleaseCluster.of("ha_standby", store);
+  const cluster = await ReleaseCluster.of("ha_standby", store, AT_ONE);
   await cluster.apply(set("k"));
   for (const other of ["a", WITNESS]) cluster.partition("b", other);
   await cluster.stop("a");

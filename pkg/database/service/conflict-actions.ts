@@ -19,16 +19,18 @@ const PAGE_DEFAULT = 100;
 const PAGE_MAX = 1_000;
 
 /**
- * Admin commands for conflicts between regions. Listing reads local state; resolving is a
- * replicated write.
+ * Admin commands for conflicts between regions. Listing is a read at the node's level; resolving is
+ * a replicated write.
  */
 export function conflictActions(
   storage: ConflictReads & GraphReader,
   replicator: Replicator,
+  passBarrier: () => Promise<unknown>,
 ): AdminActions {
   return {
     "list conflicts": async (args) => {
       const [state, after, limit] = pageOf(args);
+      await passBarrier();
       const page =
         state === "open"
           ? await storage.conflicts(after, limit)
@@ -36,6 +38,7 @@ export function conflictActions(
       return toJson({ conflicts: await withEntities(storage, page.conflicts), after: page.next });
     },
     "show conflict": async ({ id }) => {
+      await passBarrier();
       const [conflict] = await withEntities(storage, [await lookUpConflict(storage, toId(id))]);
       return toJson(conflict);
     },

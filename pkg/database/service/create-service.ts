@@ -114,7 +114,9 @@ class NodeService extends NodeAdminService implements Service {
     this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
-    this.#adminActions = hasConflicts(storage) ? conflictActions(storage, replicator) : {};
+    this.#adminActions = hasConflicts(storage)
+      ? conflictActions(storage, replicator, () => this.#passBarrier())
+      : {};
     this.#budgetsHistory = hasConflicts(storage) && this.memory !== undefined;
     this.#levels = new FormatLevels(deps);
     deps.transactions?.registry.onSignal(auditSignals(this.audit));
@@ -236,12 +238,12 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   async changes(request: ChangesRequest) {
-    await this.#awaitPosition(request.after);
+    await this.#awaitPosition(request);
     return this.#feed.open(request);
   }
 
   async encodedChanges(request: ChangesRequest, encoding: ChangeEncoding) {
-    await this.#awaitPosition(request.after);
+    await this.#awaitPosition(request);
     return this.#feed.openEncoded(request, encoding);
   }
 
@@ -429,6 +431,11 @@ class NodeService extends NodeAdminService implements Service {
     );
   }
 
+  /** Waits until the storage satisfies the node's read level. */
+  #passBarrier(signal?: AbortSignal): Promise<unknown> {
+    return this.counts({ signal });
+  }
+
   async #read<T>(
     options: ReadOptions & { readonly key?: string } = {},
     read: (at: Position, charsMax?: number) => Promise<T>,
@@ -472,7 +479,9 @@ class NodeService extends NodeAdminService implements Service {
    * and streaming from it would silently skip new writes.
    * @throws ReplicationError `LAGGING`
    */
-  async #awaitPosition(given: ChangesRequest["after"]): Promise<void> {
+  async #awaitPosition({ after: given, follow, signal }: ChangesRequest): Promise<void> {
+    // A stream that ends claims to have delivered every change.
+    if (!follow) await this.#passBarrier(signal);
     const { storage, replicator } = this.#deps;
     const after = typeof given === "number" ? { ...NO_POSITION, index: given } : given;
     const hasTimeline = "timeline" in after;

@@ -63,7 +63,12 @@ export {
   type Format,
   type RowEncoder,
 } from "./row-encoder.js";
-export { canonicalSetting, PARAMETERS, type TIMEOUTS } from "./settings/parameters.js";
+export {
+  canonicalSetting,
+  PARAMETERS,
+  READ_CONSISTENCY,
+  type TIMEOUTS,
+} from "./settings/parameters.js";
 export { parseQuantity } from "./settings/quantities.js";
 export { DEFAULT_STYLE, type TextStyle, textStyleOf } from "./settings/text-style.js";
 export { rowBytes, StatementMemory } from "./statement-memory.js";

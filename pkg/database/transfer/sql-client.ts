@@ -1,6 +1,7 @@
 import pg from "pg";
-import type { SqlClient, SqlResult } from "./database.js";
+import type { ReadLevel, SqlClient, SqlResult } from "./database.js";
 import { DatabaseError } from "./errors.js";
+import { sqlString } from "./quoting.js";
 
 /** The parts of `pg`'s connection that its types do not declare. */
 interface CopyConnection {
@@ -28,6 +29,10 @@ export async function connectSql(config: pg.ClientConfig): Promise<SqlClient> {
     query: (text, copyData) => run(client, text, copyData).catch(rethrow),
     close: () => client.end().catch(() => {}),
   };
+}
+
+export async function setReadLevel(client: SqlClient, level: ReadLevel): Promise<void> {
+  await client.query(`SET nornic.read_consistency = ${sqlString(level)}`);
 }
 
 function run(client: pg.Client, text: string, copyData = ""): Promise<SqlResult> {

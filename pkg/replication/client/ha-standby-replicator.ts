@@ -12,7 +12,7 @@ import {
 export interface PromoteOptions extends OperationOptions {
   /** Promote a standby that is not in sync. Acknowledged writes that it lacks are lost. */
   readonly force?: boolean | undefined;
-  /** With `force`: the operator confirms that the nodes that do not respond are stopped. */
+  /** Confirms that the nodes that do not respond are stopped. Without an arbiter, a primary must be. */
   readonly othersStopped?: boolean | undefined;
 }
 

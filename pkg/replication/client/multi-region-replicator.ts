@@ -172,7 +172,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   }
 
   /**
-   * Returns one page of the conflicts recorded on this node: open conflicts in key order, or ended
+   * Returns one page of this region's conflicts, read at the node's level: open conflicts in key order, or ended
    * conflicts newest first.
    */
   async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
@@ -187,7 +187,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     if (this.#deps.hasPrimaryRegion) return { conflicts: [], next: null };
     const store = this.#deps.conflictStore;
     if (store === undefined) throw invalid("storage", "lists no conflicts: use openRegionStorage");
-    await this.read("ONE");
+    await this.read();
     const page = await (state === "open"
       ? store.conflicts(after, limit)
       : store.endedConflicts(after, limit));

@@ -1,7 +1,7 @@
 import type { NodeId, Position } from "../../base/index.js";
 import type { AdminCommand, AdminResult, SettleRead } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
-import type { ReadLevel } from "../replicator.js";
+import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import type { LeaderReads } from "./leader-reads.js";
 
 /** The admin action that makes a node run a quorum read, and respond once it has applied it. */
@@ -28,7 +28,7 @@ export class ReadLevels {
   }
 
   begin(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
-    if (level === "ONE" || level === "LOCAL_ONE") {
+    if (isLocalLevel(level)) {
       settle(this.#deps.position());
       return;
     }

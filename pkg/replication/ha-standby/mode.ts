@@ -2,13 +2,20 @@ import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js"
 import type { Acknowledgeable } from "../core/state.js";
 import type { Core } from "../driver/effects.js";
 import type { LogHold } from "../driver/log-retention.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../driver/mode.js";
+import type {
+  AdminCommand,
+  AdminTask,
+  ModeHealth,
+  SettleAdminCommand,
+  SettleRead,
+} from "../driver/mode.js";
 import { type HandoverCause, PeerMode } from "../driver/peers/peer-mode.js";
 import { ReplicationError } from "../errors.js";
 import { READ_HERE } from "../forwarding/index.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
 import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
+import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import { SALVAGE_READ_BYTES } from "../salvage/salvage-files.js";
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
@@ -255,6 +262,12 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     );
   }
 
+  override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    const refusal = isLocalLevel(level) ? undefined : this.router.unconfirmableRead();
+    if (refusal === undefined) super.read(level, key, settle);
+    else settle(refusal);
+  }
+
   override explain(refusal: ReplicationError): ReplicationError {
     return this.#names.toLeader(refusal);
   }
@@ -319,7 +332,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   protected override cannotDial(primary: NodeId): boolean {
     const { now, follow } = this.host.state();
-    // A standby remembers a dead primary, and still serves stale reads.
+    // A standby remembers a dead primary, and still serves reads at `ONE`.
     const silentMs = (now - (follow?.lastContactAt ?? 0)) * this.#deps.timing.tickMs;
     const isAlive = silentMs < this.#deps.timing.callTimeoutMs;
     return isAlive && this.#peers.isExtended(primary) && !this.#peers.isConnected(primary);

@@ -44,10 +44,17 @@ export class HaRouter extends Router {
    * submitted locally instead, which refuses them at once with `NOT_LEADER`.
    */
   override submit(writes: readonly Write[]): void {
-    const { view, isExtended, self, append } = this.#deps;
-    const { leaderId } = view();
-    if (leaderId === null || leaderId === self || isExtended(leaderId)) super.submit(writes);
-    else append(writes);
+    if (followsNornicDb(this.#deps)) this.#deps.append(writes);
+    else super.submit(writes);
+  }
+
+  /** HB-40: the error of a read above `ONE`, if the primary has no message that confirms one. */
+  unconfirmableRead(): ReplicationError | undefined {
+    if (!followsNornicDb(this.#deps)) return undefined;
+    const text = "the primary is a NornicDB node, which cannot confirm a read";
+    const hint =
+      "read from the primary, or accept stale data: NORNICDB_CLUSTER_READ_CONSISTENCY=ONE";
+    return new ReplicationError("NO_LEADER", text, { hint });
   }
 
   /** Retries the waiting requests as soon as another primary serves. Call after each step. */
@@ -59,6 +66,11 @@ export class HaRouter extends Router {
     // The node has not finished reporting this step, and a retry would begin the next one.
     void Promise.resolve().then(() => this.retry());
   }
+}
+
+function followsNornicDb({ self, view, isExtended }: HaRouterDeps): boolean {
+  const { leaderId } = view();
+  return leaderId !== null && leaderId !== self && !isExtended(leaderId);
 }
 
 /**

@@ -1,6 +1,4 @@
 export const DRIVER_LIMITS = {
-  /** How long the reads of one synchronous run share a barrier. */
-  sharedBarrierMs: 20,
   /** How long a call is repeated while the cluster is unavailable, in commit timeouts. */
   outageTimeouts: 3,
   pollMs: 25,

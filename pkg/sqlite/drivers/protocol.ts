@@ -70,14 +70,9 @@ interface StatementRequest {
   readonly isRepeated: boolean;
 }
 
-export interface ReadRule {
-  readonly level: ReadLevel;
-  /** The reads of one synchronous run may share a barrier. */
-  readonly sharesBarriers: boolean;
-}
-
 export interface DriverPass extends ReadPass {
-  readonly rule: ReadRule;
+  /** The level of a read that names none. */
+  readonly rule: { readonly level: ReadLevel };
   /** The node is in another process, and its permit in the `ReadStatus`. */
   readonly isInFile: boolean;
 }

@@ -3,13 +3,13 @@ import { ReaderPermit } from "../node/reader-permit.js";
 import { ReplicaFile } from "./replica-file.js";
 
 /** The file of a follower. `read` returns the number of barriers that it needed. */
-function follower(sharesBarriers: boolean, isBlocking = true) {
-  const clock = { nowMs: 1, monotonicMs: () => clock.nowMs, wallMs: () => 0 };
+function follower(isBlocking = true) {
+  const clock = { monotonicMs: () => 1, wallMs: () => 0 };
   const file = new ReplicaFile({ path: "", clock });
   file.isBlocking = isBlocking;
   const permit = new ReaderPermit();
   const memory = { permit: permit.memory, lease: new BigInt64Array(6) };
-  const pass = { memory, isInFile: false, rule: { level: "LEADER", sharesBarriers } };
+  const pass = { memory, isInFile: false, rule: { level: "LEADER" } };
   const read = (ticket?: number, duringBarrier?: () => void): number => {
     let barriers = 0;
     for (const steps = file.enter(ticket); !steps.next(pass).done; barriers += 1) {
@@ -19,27 +19,14 @@ function follower(sharesBarriers: boolean, isBlocking = true) {
     file.leave();
     return barriers;
   };
-  return { file, clock, permit, read };
+  return { file, permit, read };
 }
 
-it("reads share a barrier until 20 ms, a write or the end of the synchronous run", async () => {
-  const { file, clock, read } = follower(true);
-  expect([read(), read()]).toEqual([1, 0]);
-  clock.nowMs += 19;
-  expect(read()).toBe(0);
-  clock.nowMs += 1;
-  expect([read(), read()]).toEqual([1, 0]);
-  file.onWrite(false);
-  expect([read(), read()]).toEqual([1, 0]);
-  await null;
-  expect([read(), read()]).toEqual([1, 0]);
-});
-
 it.each([
-  ["with an explicit level", false, true],
-  ["on an asynchronous handle", true, false],
-])("%s, a barrier serves only the reads that were called before it", (_, shares, isBlocking) => {
-  const { file, read } = follower(shares, isBlocking);
+  ["on a synchronous handle", true],
+  ["on an asynchronous handle", false],
+])("%s, a barrier serves only the reads that were called before it", (_, isBlocking) => {
+  const { file, read } = follower(isBlocking);
   const { ticket } = file;
   expect([read(ticket), read(ticket), read()]).toEqual([1, 0, 1]);
   read(undefined, () => file.onWrite(false));
@@ -47,7 +34,7 @@ it.each([
 });
 
 it("connections close if the node has revoked the permit of a blocked thread", () => {
-  const { file, permit, read } = follower(true);
+  const { file, permit, read } = follower();
   read();
   file.connections.add(() => file.connections.clear());
   permit.release();

@@ -1,8 +1,8 @@
+import type { ReadLevel } from "../../replication/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { SqliteError } from "../errors.js";
 import { LocalReads, type NodeView } from "../remote/local-reads.js";
-import { DRIVER_LIMITS } from "./limits.js";
-import { call, type ReadRule, type Steps } from "./protocol.js";
+import { call, type Steps } from "./protocol.js";
 
 export interface ReplicaFileDeps {
   readonly path: string;
@@ -18,21 +18,19 @@ export interface ReplicaFileDeps {
  */
 export class ReplicaFile extends LocalReads {
   readonly path: string;
-  /** Set while the thread waits for its calls, so that a barrier lies within one synchronous run. */
+  /** Set while the thread waits for its calls. */
   isBlocking = false;
   /** Counts the statements of this thread that may have written. */
   writes = 0;
   readonly #deps: ReplicaFileDeps;
-  /** The node's settings, which come with each barrier. */
-  #rule: ReadRule | undefined;
+  /** The node's level, which comes with each barrier. */
+  #readLevel: ReadLevel | undefined;
   #isInFile = false;
   #requested = 0;
   #passed = 0;
   /** The last barriers that were requested before a write, and a schema change, of this thread. */
   #beforeWrite = 0;
   #beforeSchemaChange = 0;
-  /** 0 once the synchronous run that passed the last barrier has ended. */
-  #sharedUntilMs = 0;
 
   constructor(deps: ReplicaFileDeps) {
     super(deps.isReading);
@@ -78,11 +76,9 @@ export class ReplicaFile extends LocalReads {
   }
 
   #needsNoBarrier(ticket: number): boolean {
-    if (this.#rule === undefined) return false;
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (this.#passed > this.#beforeWrite && (this.#passed > ticket || nowMs < this.#sharedUntilMs))
-      return true;
-    return this.isRecent(this.#rule.level, nowMs);
+    if (this.#readLevel === undefined) return false;
+    if (this.#passed > this.#beforeWrite && this.#passed > ticket) return true;
+    return this.isRecent(this.#readLevel, this.#deps.clock.monotonicMs());
   }
 
   *#passBarrier(level: "LEADER" | undefined): Steps<void> {
@@ -96,19 +92,8 @@ export class ReplicaFile extends LocalReads {
     if (pass.isInFile !== this.#isInFile) this.recall(true);
     this.#isInFile = pass.isInFile;
     this.accept(pass, sentMs, pass.isInFile ? openStatus : undefined);
-    this.#rule = pass.rule;
+    this.#readLevel = pass.rule.level;
     this.#passed = Math.max(this.#passed, number);
-    if (pass.rule.sharesBarriers && this.isBlocking) this.#share();
-  }
-
-  #share(): void {
-    if (this.#sharedUntilMs === 0) {
-      // A test's fake timers can replace `queueMicrotask`.
-      void Promise.resolve().then(() => {
-        this.#sharedUntilMs = 0;
-      });
-    }
-    this.#sharedUntilMs = this.#deps.clock.monotonicMs() + DRIVER_LIMITS.sharedBarrierMs;
   }
 }
 

@@ -17,8 +17,6 @@ export interface ApplicationSettings {
   readonly definition: CheckedDefinition;
   readonly files: FileSettings;
   readonly logger: Logger;
-  /** No read level is set, so the reads of one synchronous run may share a barrier. */
-  readonly sharesBarriers: boolean;
   /** Those about the settings. Only the process that starts the node logs them. */
   readonly warnings: readonly Parameters<Logger["log"]>[];
 }
@@ -52,7 +50,6 @@ export function applicationSettings(
     },
     logger: loggerOf(loaded),
     isLogLevelSet: loaded.origins.get("log.level")?.source !== "default",
-    sharesBarriers: loaded.origins.get("cluster.read_consistency")?.source === "default",
     warnings,
   };
 }

@@ -204,12 +204,6 @@ function drivers(read: ReadSaved): string {
     [
       compared("a point read on the leader", "driver read", "plain better-sqlite3", "plain read"),
       compared(
-        "20 reads in a row on a follower",
-        "driver follower reads, 20",
-        "one read",
-        "driver follower reads, 1",
-      ),
-      compared(
         "a write with `better-sqlite3`",
         "driver write",
         "`db.execute`",

@@ -78,15 +78,12 @@ async function driverCases(): Promise<Cases> {
   db.transaction(() => db.prepare("SELECT 1 FROM sqlite_schema").get() ?? db.exec(SCHEMA))();
   const write = db.prepare(WRITE);
   const read = db.prepare(READ);
-  const readRows = (length: number): unknown => Array.from({ length }, () => read.get(nextKey()));
   const run = promisify(other.run).bind(other);
   return {
     leads: () => leads,
     read: () => reads(() => read.get(nextKey())),
     write: () => closedLoop(1, () => nextTurn(write.run(value))),
     "write, sqlite3": () => closedLoop(1, () => run(WRITE, value)),
-    "follower reads, 1": () => closedLoop(1, () => nextTurn(readRows(1))),
-    "follower reads, 20": () => closedLoop(1, () => nextTurn(readRows(20))),
   };
 }
 

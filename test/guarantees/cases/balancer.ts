@@ -165,14 +165,14 @@ const cases: readonly Omit<Guarantee, "setup">[] = [
   {
     title: "both listeners answer every probe alike, and a member that is cut off is not healthy",
     modes: ["ha_standby", "raft"],
-    async run({ members, follower, mode, model }) {
+    async run({ members, follower }) {
       for (const node of members)
         for (const path of ["/health", "/readyz?verbose", "/leader", "/replica", "/read-only"])
           expect(await statusOf(node, path), path).toBe(await node.httpStatus(path));
       follower.network.cut();
-      if (mode === "ha_standby") expect(await follower.read()).toEqual(model);
       await expect.poll(() => follower.httpStatus("/readyz")).toBe(503);
       expect(await statusOf(follower, "/health")).toBe(503);
+      await expect.poll(() => statusOf(follower, "/read-only")).toBe(503);
     },
   },
   {

@@ -13,8 +13,8 @@ const INCREMENT = "UPDATE t SET n = n + 1";
 const LOST = expect.objectContaining({ code: "SQLITE_ABORT_ROLLBACK" });
 const counter = (db) => db.prepare("SELECT n FROM t").pluck().get();
 
-it("instances serialize their transactions, and an explicit LEADER shares no barrier", async () => {
-  const envs = await clusterEnvironments("raft", { NORNICDB_CLUSTER_READ_CONSISTENCY: "LEADER" });
+it("instances serialize their transactions, and every read sees the last write", async () => {
+  const envs = await clusterEnvironments("raft");
   const nodes = envs.map(driversOn);
   const handles = nodes.map(({ Database }) => new Database(FILE, { timeout: 0 }));
   handles[0].exec(SCHEMA);

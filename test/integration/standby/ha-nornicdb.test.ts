@@ -86,6 +86,11 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     expect(await peer.heartbeat(9)).toMatchObject({ Role: "standby", WALPosition: 5, Lag: 4 });
     for (const id of ["n1", "n2", "n3", "n4"]) await until(`${id} is there`, () => has(id));
     expect(await has("gap")).toBe(false);
+    await peer.heartbeat(5);
+    const read = await httpRequest(`${pair.node("b").url}/nodes/n1`);
+    expect(read.status).toBe(503);
+    expect(read.text).toMatch(/cannot confirm a read.*READ_CONSISTENCY=ONE/s);
+    expect((await httpRequest(`${pair.node("b").url}/read-only`)).status).toBe(503);
     expect(await peer.request(11, { Reason: "manual_failover" })).toEqual({ Ready: false });
     const fence = { Reason: "standby_promotion", RequestID: "fence-1767193757123456789" };
     expect(await peer.request(9, fence)).toEqual({ Fenced: true });

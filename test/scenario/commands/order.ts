@@ -33,7 +33,10 @@ async function send(
     case "switch-over":
       return context.request(at, "POST", "/admin/switchover", { target: member });
     case "promote":
-      return context.request(at, "POST", "/admin/promote", { force: member === "force" });
+      return context.request(at, "POST", "/admin/promote", {
+        force: member === "force",
+        others_stopped: member === "others-stopped",
+      });
     case "promote-region":
       return context.request(at, "POST", "/admin/region/promote", {});
     case "step-down":

@@ -82,7 +82,6 @@ function sqlOf(
     inline: fixture.inline,
     transactions: fixture.transactions,
     replicator: { isLeader: () => isLeader, leaderId: () => "leader" as NodeId },
-    readLevel: "LEADER",
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     timers: {
       after: (_delayMs, run) => {
@@ -102,6 +101,7 @@ function sqlOf(
   };
   return {
     notices: fixture.notices,
+    readLevel: "LEADER",
     openSession: (client) => new SqlSession(deps, client, () => {}),
     close: async () => {},
   };

@@ -18,14 +18,12 @@ export function startDrivers(
   realSqlite3: string,
 ) {
   const loaded = loadSettings({ env });
-  const { config, origins } = loaded;
-  const sharesBarriers = origins.get("cluster.read_consistency")?.source === "default";
+  const { config } = loaded;
   const settings = {
     config,
     definition: checkDefinition({}),
     files: fileSettings(loaded, config, ""),
     logger,
-    sharesBarriers,
     warnings: [],
   };
   const { node, close } = startDriverNode({ dataDir: config.dataDir, file: "", logger, settings });

@@ -143,7 +143,7 @@ describe("nornicctl explain", () => {
     const out = await explained({ a, b: silent }, "leader");
     expect(out).toContain("There is no leader: writes are blocked.\n  b does not answer.\n");
     expect(out).toContain(
-      "next: start b; or, if that is not possible: nornicctl --endpoint http://127.0.0.1:7474 promote\n",
+      "next: start b; or, if b stays stopped: nornicctl --endpoint http://127.0.0.1:7474 promote --others-stopped\n",
     );
   });
 

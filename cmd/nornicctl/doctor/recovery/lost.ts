@@ -81,7 +81,7 @@ function planPromotion({ health, problems }: RunningNode, lost: readonly string[
   if (health.is_leader && health.healthy) return { problem, next, isOptional: true };
   // Another survivor may have newer writes, which an unforced promotion checks.
   if (named.length < peers.length)
-    return { problem, steps: [online("promote")], loses: NOTHING, next };
+    return { problem, steps: [online("promote", "--others-stopped")], loses: NOTHING, next };
   const loses =
     health.role === "primary"
       ? NOTHING

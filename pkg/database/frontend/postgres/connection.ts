@@ -10,6 +10,7 @@ import {
 } from "../../service/index.js";
 import {
   type NoticeListener,
+  READ_CONSISTENCY,
   SQL_LIMITS,
   type Sql,
   type SqlClient,
@@ -323,7 +324,6 @@ export class PostgresConnection {
           return principal.role === "admin";
         },
       },
-      expectsLeader: !isStandby,
       channels: () => this.#listener.channels,
       socket: this.#deps.endpoints,
       role: () => (principal.role === "admin" ? "admin" : mayWrite(principal) ? "write" : "read"),
@@ -339,6 +339,7 @@ export class PostgresConnection {
       ["default_transaction_read_only", isStandby ? "on" : "off"],
       ["transaction_read_only", isStandby ? "on" : "off"],
       ["session_authorization", user],
+      [READ_CONSISTENCY, this.#deps.sql.readLevel],
     ]);
     return { processId, secret: this.secret, settings };
   }

@@ -126,16 +126,36 @@ describe("read barriers", () => {
   const FORWARD = "set default_transaction_read_only = off";
   const SNAPSHOT = "begin isolation level repeatable read";
   const QUERY = "select n from acc";
+  const LEVEL = "nornic.read_consistency";
+  const LOCAL = `set ${LEVEL} = 'ONE'`;
+
+  it("the level is shown, and an unknown one is rejected", async () => {
+    const show = [`show ${LEVEL}`, `select current_setting('${LEVEL}')`];
+    expect(await one.run(...show, `set ${LEVEL} = stale`)).toBe("(LEADER)C(LEADER)CE22023");
+  });
 
   it.each([
     ["a query at the leader uses the configured level", true, [QUERY], ["LEADER"]],
-    ["a query at a follower stays local", false, [FORWARD, QUERY], ["ONE"]],
-    ["a read-only snapshot at a follower stays local", false, [SNAPSHOT, QUERY, QUERY], ["ONE"]],
-    ["a writable snapshot is the leader's state", false, [FORWARD, SNAPSHOT, QUERY], ["LEADER"]],
+    ["a query at a follower uses the configured level", false, [QUERY], ["LEADER"]],
+    ["so does a read-only snapshot, once", false, [SNAPSHOT, QUERY, QUERY], ["LEADER"]],
+    ["a session can name ONE", false, [LOCAL, FORWARD, QUERY], ["ONE"]],
+    ["a read-only snapshot at ONE stays local", false, [LOCAL, SNAPSHOT, QUERY, QUERY], ["ONE"]],
+    [
+      "SET LOCAL lasts for one transaction, and RESET restores the configured level",
+      false,
+      [LOCAL, "begin", `set local ${LEVEL} = quorum`, QUERY, "end", QUERY, "reset all", QUERY],
+      ["QUORUM", "ONE", "LEADER"],
+    ],
+    [
+      "a writable snapshot is the leader's state",
+      false,
+      [LOCAL, FORWARD, SNAPSHOT, QUERY],
+      ["LEADER"],
+    ],
     [
       "a write that changes nothing asks the leader",
       false,
-      [FORWARD, `${UPDATE} and false`],
+      [LOCAL, FORWARD, `${UPDATE} and false`],
       ["LEADER"],
     ],
   ])("%s", async (_, isLeader, statements, levels) => {

@@ -1,9 +1,11 @@
+import type { ReadLevel } from "../../../replication/replicator.js";
 import {
   canonicalSetting,
   type Encoding,
   encodingNamed,
   PARAMETERS,
   parseQuantity,
+  READ_CONSISTENCY,
   SqlError,
   type StatementSettings,
   type TIMEOUTS,
@@ -132,6 +134,7 @@ export class Settings {
     this.#forStatement ??= {
       text: this.text,
       lockTimeoutMs: this.timeoutMs("lock_timeout"),
+      readLevel: this.#get(READ_CONSISTENCY) as ReadLevel,
       isReadOnly: this.isReadOnly,
     };
     return this.#forStatement;

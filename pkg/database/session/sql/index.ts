@@ -7,6 +7,7 @@ export {
   encodingNamed,
   PARAMETERS,
   parseQuantity,
+  READ_CONSISTENCY,
   type TIMEOUTS,
   UTF8,
 } from "../../sql/index.js";

@@ -78,7 +78,6 @@ export class NumericConversion {
       startedMs: this.#deps.clock.wallMs(),
       address: "",
       viewer: { user, isAdmin: false },
-      expectsLeader: true,
       channels: () => [],
       role: () => "write",
       authorizeWrite: () => {},
@@ -89,7 +88,7 @@ export class NumericConversion {
       const { result } = await session.write(
         CONVERSION_STATEMENT,
         { values: [], formats: [], resultFormats: [] },
-        { text: "[]", lockTimeoutMs: LOCK_TIMEOUT_MS, isReadOnly: undefined },
+        { text: "[]", lockTimeoutMs: LOCK_TIMEOUT_MS, readLevel: "LEADER", isReadOnly: undefined },
       );
       return result.conversion as ConversionStep;
     } finally {

@@ -30,6 +30,8 @@ export interface OpenSqlParts extends RuntimeDeps {
 
 export interface Sql {
   openSession(client: SqlClient): SqlSession;
+  /** The level of a session that sets none. */
+  readonly readLevel: ReadLevel;
   readonly notices: Pick<NoticeFeed, "listener">;
   close(): Promise<void>;
 }
@@ -90,6 +92,7 @@ export function openSql(parts: OpenSqlParts): Sql {
   return {
     notices: new NoticeFeed(service),
     openSession,
+    readLevel: parts.readLevel,
     close: async () => {
       conversion.close();
       unsubscribe();

@@ -34,8 +34,6 @@ export interface SqlSessionDeps {
   readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;
   readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
-  /** The configured read consistency level. */
-  readonly readLevel: ReadLevel;
   readonly supply: Pick<NumberSupply, "of">;
   readonly parsed: StatementCache<ParsedText>;
   /** False in active-active regions, which refuse tables. */
@@ -55,8 +53,6 @@ export interface SqlClient
   extends Pick<SqlEnvironment, "user" | "database" | "processId" | "startedMs" | "socket"> {
   readonly address: string;
   readonly viewer: Viewer;
-  /** The client was told at startup that this node is the leader. */
-  readonly expectsLeader: boolean;
   /** The channels that it listens on. */
   channels(): readonly string[];
   role(): NonNullable<SqlEnvironment["role"]>;
@@ -71,6 +67,7 @@ export interface StatementSettings {
   readonly text: string;
   /** 0 for no limit. */
   readonly lockTimeoutMs: number;
+  readonly readLevel: ReadLevel;
   /** Undefined if the client has not chosen: only the leader then accepts writes. */
   readonly isReadOnly: boolean | undefined;
 }

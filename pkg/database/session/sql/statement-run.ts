@@ -529,11 +529,10 @@ export class StatementRun {
 
   /** A snapshot on which something may be written or locked must be the leader's state. */
   #level(): ReadLevel {
-    const { deps, client } = this.#context;
-    const isLeader = deps.replicator.isLeader();
+    const isLeader = this.#context.deps.replicator.isLeader();
     const mayWriteLater = this.#block?.fixed !== undefined && !isLeader;
     if (this.#isWritable() && (this.#needsWriteAccess() || mayWriteLater)) return "LEADER";
-    return isLeader || client.expectsLeader ? deps.readLevel : "ONE";
+    return this.#settings.readLevel;
   }
 
   #isWritable(): boolean {

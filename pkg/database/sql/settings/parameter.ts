@@ -39,7 +39,8 @@ export function enumeration(name: string, ...values: readonly string[]): Paramet
   const parse = (value: string): string => {
     const asBoolean = parseBoolean(value);
     const wanted = asBoolean === undefined ? value.toLowerCase() : onOff(asBoolean);
-    if (values.includes(wanted)) return wanted;
+    const found = values.find((one) => one.toLowerCase() === wanted);
+    if (found !== undefined) return found;
     throw invalidValue(name, value, `Available values: ${values.join(", ")}.`);
   };
   return { name, default: values[0] as string, type: "enum", parse };

@@ -1,3 +1,4 @@
+import { READ_LEVELS } from "../../../replication/replicator.js";
 import { parseSearchPath } from "../catalog/search-path.js";
 import { SqlError } from "../errors.js";
 import { INTERVAL_STYLES } from "../temporal/style.js";
@@ -31,6 +32,9 @@ export const TIMEOUTS = [
   "idle_session_timeout",
 ] as const;
 
+/** The read level of a session. Its default is the node's. */
+export const READ_CONSISTENCY = "nornic.read_consistency";
+
 const words = (text: string): readonly string[] => text.split(/\s+/);
 
 const IMPLEMENTED: readonly Parameter[] = [
@@ -57,6 +61,7 @@ const IMPLEMENTED: readonly Parameter[] = [
   boolean("default_transaction_read_only", false),
   enumeration("transaction_isolation", ...ISOLATION_LEVELS),
   enumeration("default_transaction_isolation", ...ISOLATION_LEVELS),
+  enumeration(READ_CONSISTENCY, ...READ_LEVELS),
   ...TIMEOUTS.map((name) => quantity(name, "0", "ms")),
 ];
 

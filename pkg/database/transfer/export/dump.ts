@@ -7,12 +7,15 @@ import type { DumpOptions, SqlClient } from "../database.js";
 import { DatabaseError } from "../errors.js";
 import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, lineOf } from "../jsonl.js";
 import { cypherName, sqlString } from "../quoting.js";
-import { fetchBatches } from "../sql-client.js";
+import { fetchBatches, setReadLevel } from "../sql-client.js";
 import { PROGRESS_TABLE } from "../tables/sql-progress.js";
 
 type Entry = readonly [kind: string, text: string, columns?: readonly string[]];
 
-/** @param statementOf - the Cypher statement that creates an index or constraint */
+/**
+ * The caller has passed the read barrier.
+ * @param statementOf - the Cypher statement that creates an index or constraint
+ */
 export async function* dumpLines(
   client: SqlClient,
   only: DumpOptions["only"],
@@ -25,6 +28,7 @@ export async function* dumpLines(
   try {
     // With an empty search path, definitions name every relation with its schema.
     await client.query("SET search_path = ''; SET statement_timeout = 0");
+    await setReadLevel(client, "ONE");
     await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
     const [state] = await documents<StoreState>("state");
     const [all = []] = await documents<readonly Entry[]>("definitions");

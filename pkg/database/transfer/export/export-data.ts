@@ -10,7 +10,7 @@ import {
   typeOfLine,
 } from "../jsonl.js";
 import type { ExportOptions, ExportResult, ExportTarget, Format } from "../options.js";
-import { fetchBatches } from "../sql-client.js";
+import { fetchBatches, setReadLevel } from "../sql-client.js";
 import { checkTableName, NUMBER_TYPES } from "../tables/import-csv-table.js";
 import { plainJson, writeApoc } from "./apoc-writer.js";
 import { CsvWriter, resultCell, writeGraphCsv } from "./csv-writer.js";
@@ -49,7 +49,7 @@ export async function exportData(
   if (table !== undefined || sql !== undefined) {
     rejectOptions(
       given,
-      ["query", "level", ...(sql === undefined ? [] : ["table" as const])],
+      ["query", ...(sql === undefined ? [] : ["table" as const])],
       "a SQL result",
     );
     if (path !== target) throw usageError("a SQL result is one file", "name it instead of --nodes");
@@ -213,6 +213,7 @@ async function* sqlResult(run: ExportRun, text: string): AsyncGenerator<string> 
   const csv = new CsvWriter(run.options, run.warn);
   const client = await run.database.connectSql();
   try {
+    if (run.options.level) await setReadLevel(client, run.options.level);
     await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
     let isFirst = true;
     for await (const { columns, types, rows } of fetchBatches(client, text)) {

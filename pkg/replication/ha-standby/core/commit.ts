@@ -3,7 +3,7 @@ import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/app
 import type { Acknowledgeable, Durability } from "../../core/state.js";
 import { refuse } from "../../core/turn.js";
 import type { HaInput } from "./effects.js";
-import { hasAuthority, peersOf, setsInForce } from "./failover/authority.js";
+import { hasAuthority, mayServeReads, peersOf, setsInForce } from "./failover/authority.js";
 import type { DeferredAck, StandbyProgress } from "./state.js";
 import type { Turn } from "./turn.js";
 
@@ -168,6 +168,6 @@ export function failPendingRequests(turn: Turn, reason: string): void {
 /** Releases the pending reads whose read index has been applied. */
 export function releaseReadyReads(turn: Turn): void {
   const { s, rules } = turn;
-  if (s.readyReads.length === 0 || !rules.mayAcknowledge(hasAuthority(turn))) return;
+  if (s.readyReads.length === 0 || !rules.mayAcknowledge(mayServeReads(turn))) return;
   releaseReads(turn, (applied, index) => applied >= index);
 }

@@ -92,7 +92,7 @@ export type HaInput =
   | { readonly kind: "installed"; readonly position: Position }
   /** The log was compacted up to `base`. */
   | { readonly kind: "compacted"; readonly base: Position }
-  /** A linearizable read. Only a primary that may currently acknowledge writes can serve it. */
+  /** A linearizable read. Only a primary that cannot have been replaced serves it. */
   | { readonly kind: "read"; readonly ticket: number }
   /**
    * An operator promotes this node. `force` accepts the loss of writes that the node lacks.

@@ -5,7 +5,12 @@ import {
   switchOverIfDiskFull,
   switchOverIfSyncOverdue,
 } from "./failover/admin-commands.js";
-import { authorityDeadline, isRenewingAfterStall, noteAuthority } from "./failover/authority.js";
+import {
+  authorityDeadline,
+  isRenewingAfterStall,
+  mayServeReads,
+  noteAuthority,
+} from "./failover/authority.js";
 import { updateInSyncSet } from "./failover/in-sync.js";
 import { maintainLease, renewLease } from "./failover/lease.js";
 import {
@@ -41,7 +46,7 @@ function primaryTick(turn: Turn): void {
     advanceCommit(turn);
     releaseDeferredAcks(turn);
     releaseReadyReads(turn);
-  } else if (!isRenewingAfterStall(turn)) failPendingReads(turn);
+  } else if (!mayServeReads(turn) && !isRenewingAfterStall(turn)) failPendingReads(turn);
   switchOverIfDiskFull(turn);
   switchOverIfSyncOverdue(turn);
   advanceSwitchover(turn);

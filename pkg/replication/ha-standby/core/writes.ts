@@ -6,7 +6,7 @@ import { isAbort, type Proposal } from "../../driver/effects.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";
-import { hasAuthority, isRenewingAfterStall } from "./failover/authority.js";
+import { hasAuthority, isRenewingAfterStall, mayServeReads } from "./failover/authority.js";
 import { abortPromotion } from "./failover/roles.js";
 import { noStandbyRefusal } from "./no-standby.js";
 import { replicateAll } from "./replication.js";
@@ -111,7 +111,7 @@ export function onRead(turn: Turn, input: Of<"read">): void {
     refuse(turn, [input.ticket], code, reason);
   } else if (
     s.hard.commit < s.lead.readyIndex ||
-    !(hasAuthority(turn) || isRenewingAfterStall(turn))
+    !(mayServeReads(turn) || isRenewingAfterStall(turn))
   ) {
     refuse(
       turn,
@@ -132,7 +132,7 @@ export function servesReadsIn(turn: Turn, ticks: number): boolean {
   const { s } = turn;
   if (s.lead === null || s.phase !== "ready" || s.lead.switchover !== null) return false;
   const later = ticks === 0 ? turn : { ...turn, s: { ...s, now: s.now + ticks } };
-  return s.hard.commit >= s.lead.readyIndex && hasAuthority(later);
+  return s.hard.commit >= s.lead.readyIndex && mayServeReads(later);
 }
 
 /** Begins shutdown: a primary switches over, a standby says so, and a candidate gives up. */

@@ -1,10 +1,11 @@
 import { invariant } from "../../../base/index.js";
+import { isLocalLevel, type ReadLevel } from "../../../replication/replicator.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { SqliteNode } from "../../node/sqlite-node.js";
 import type { ReadStatus } from "../../remote/read-status.js";
 import type { ConnectionDeps } from "../../session/deps.js";
 import { DRIVER_LIMITS } from "../limits.js";
-import type { DriverPass, HandleOptions, ReadRule } from "../protocol.js";
+import type { DriverPass, HandleOptions } from "../protocol.js";
 import { acrossOutage } from "./outage.js";
 import type { ServerDeps } from "./server.js";
 
@@ -13,12 +14,10 @@ interface ServiceDeps {
   /** Settles when the node has started. */
   readonly started: Promise<unknown>;
   readonly logger: Logger;
-  readonly rule: ReadRule;
+  readonly readLevel: ReadLevel;
   /** Undefined if no other process can reach the node. */
   readonly status: ReadStatus | undefined;
   readonly pipes: ServerDeps["pipes"];
-  /** A barrier in addition to that of the read level. */
-  readonly beforeRead: (() => Promise<void>) | undefined;
 }
 
 /** What the node does for all clients of the drivers. */
@@ -34,11 +33,7 @@ export class DriverService {
     this.#connectionDeps = {
       ...shared,
       resolveMs: DRIVER_LIMITS.outageTimeouts * shared.commitTimeoutMs,
-      readsWithoutLeader: isLocalLevel(deps.rule) || deps.beforeRead !== undefined,
-      async withReaders(options, read) {
-        await deps.beforeRead?.();
-        return shared.withReaders(options, read);
-      },
+      readsWithoutLeader: isLocalLevel(deps.readLevel),
     };
     deps.node.replicator.onEvent(() => this.#publishApplied());
   }
@@ -77,14 +72,13 @@ export class DriverService {
   }
 
   async #passInMemory(needsMemory: boolean, level: "LEADER" | undefined): Promise<DriverPass> {
-    const { node, beforeRead, rule } = this.#deps;
-    await beforeRead?.();
+    const { node, readLevel } = this.#deps;
     const { memory, lent } = await node.passBarrier({ level }, needsMemory);
-    return { memory, lent, rule, isInFile: false };
+    return { memory, lent, rule: { level: readLevel }, isInFile: false };
   }
 
   #passInFile(level: "LEADER" | undefined): Promise<DriverPass> {
-    const { node, status, rule } = this.#deps;
+    const { node, status, readLevel } = this.#deps;
     const { clock, withReaders } = this.#connectionDeps;
     invariant(status !== undefined, "a node with a socket must have a read status");
     node.replicator.readLease?.requestMirror();
@@ -92,13 +86,13 @@ export class DriverService {
       this.#publishApplied();
       status.issue();
       const lent = node.replicator.readLease?.lend(clock.monotonicMs());
-      return { memory: undefined, lent, rule, isInFile: true };
+      return { memory: undefined, lent, rule: { level: readLevel }, isInFile: true };
     });
   }
 
   #publishApplied(): void {
-    const { node, status, rule } = this.#deps;
-    if (isLocalLevel(rule)) status?.publishApplied(node.readsLocally);
+    const { node, status, readLevel } = this.#deps;
+    if (isLocalLevel(readLevel)) status?.publishApplied(node.readsLocally);
   }
 
   async #awaitSetup(): Promise<void> {
@@ -121,8 +115,4 @@ export class DriverService {
     let cancel = timers.after(DRIVER_LIMITS.setupWarningMs, warn);
     await started.then(() => node.ready()).finally(() => cancel());
   }
-}
-
-function isLocalLevel({ level }: ReadRule): boolean {
-  return level === "ONE" || level === "LOCAL_ONE";
 }

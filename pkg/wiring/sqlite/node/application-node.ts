@@ -11,7 +11,6 @@ import { listenLocal } from "../../../runtime/node/local-socket.js";
 import { systemRandom } from "../../../runtime/node/random.js";
 import { fileForms } from "../../../sqlite/drivers/link/frames.js";
 import { Pipes } from "../../../sqlite/drivers/pipe/pipes.js";
-import type { ReadRule } from "../../../sqlite/drivers/protocol.js";
 import { LocalClients } from "../../../sqlite/drivers/server/clients.js";
 import { serveSocket } from "../../../sqlite/drivers/server/serve-socket.js";
 import { DriverService } from "../../../sqlite/drivers/server/service.js";
@@ -24,7 +23,6 @@ import { clientVariables } from "../client-variables.js";
 import { recordApplicationFile } from "./application-path.js";
 import { openInThisThread } from "./open-in-this-thread.js";
 import { preloadedApplication } from "./preloaded-application.js";
-import { standbyBarrier } from "./standby-reads.js";
 
 /** Only `run` replicates files. */
 type NodeSettings = Omit<ApplicationSettings, "files"> &
@@ -98,7 +96,8 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
   const pipes =
     endpoint &&
     new Pipes({ ...deps, directory, writer: machine.writerCalls, random: systemRandom });
-  const service = new DriverService({ ...deps, ...readsOf(deps), status, pipes });
+  const readLevel = config.cluster.readConsistency;
+  const service = new DriverService({ ...deps, readLevel, status, pipes });
   const clients: LocalClients = new LocalClients({
     ...node.connectionDeps,
     env: clientVariables(location, deps.files),
@@ -139,17 +138,6 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
     close,
     importListeners: machine.importListeners,
   };
-}
-
-function readsOf({ config, node, sharesBarriers }: ServeDeps): {
-  readonly rule: ReadRule;
-  readonly beforeRead: (() => Promise<void>) | undefined;
-} {
-  const { readConsistency, isReadConsistencySet } = config.cluster;
-  const ofStandby = config.mode === "ha_standby" ? standbyBarrier(node.replicator) : undefined;
-  // By default, a standby catches up before it reads.
-  const beforeRead = isReadConsistencySet ? undefined : ofStandby;
-  return { beforeRead, rule: { level: beforeRead ? "LEADER" : readConsistency, sharesBarriers } };
 }
 
 /** @returns undefined if the volume has no sockets. Without `run`, the node then serves one thread. */

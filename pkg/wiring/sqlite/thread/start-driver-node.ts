@@ -69,6 +69,5 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
 function packSettings(settings: ApplicationSettings): DriversRole["host"] {
   if (settings.files.listed.length > 0) throw severalWriters("the preload alone");
   const { transactions: _transactions, ...definition } = settings.definition;
-  const { sharesBarriers, warnings } = settings;
-  return { config: packConfig(settings.config), definition, sharesBarriers, warnings };
+  return { config: packConfig(settings.config), definition, warnings: settings.warnings };
 }

@@ -212,6 +212,37 @@ describe("admin commands never reduce availability", () => {
     expect(cluster.view("a").role).toBe("primary");
   });
 
+  it.each([
+    ["peer", "read_ready"],
+    ["lease", "refuse"],
+  ] as const)(
+    "HA-51 with the arbiter %s, a read on an isolated primary gets %s",
+    (arbiter, kind) => {
+      const cluster = new TestCluster(["a", "b"], { arbiter }).bootstrap();
+      cluster.arbiter.outcome = () => "failed";
+      cluster.isolate("a");
+      cluster.tick(LONG);
+      expect(cluster.view("a")).toMatchObject({ role: "primary", authority: false });
+      cluster.input("a", { kind: "read", ticket: 9 });
+      expect(cluster.effectsOf("a", kind)).toHaveLength(1);
+    },
+  );
+
+  it.each([false, true])("HA-51 a silent primary must be stopped first (force: %s)", (force) => {
+    const cluster = new TestCluster(["a", "b"], { arbiter: "peer" }).bootstrap();
+    cluster.isolate("a");
+    const { term } = cluster.state("b").hard;
+    promote(cluster, "b", force);
+    cluster.tick(LONG);
+    expect(cluster.view("b")).toMatchObject({ role: "standby", term });
+    expect(refusal(cluster, "b").hint).toBe(
+      "a must be stopped first; then: nornicctl promote --others-stopped",
+    );
+    cluster.crash("a");
+    promote(cluster, "b", force, true);
+    cluster.until(() => cluster.view("b").isLeader, "b takes over");
+  });
+
   it("HA-33 a refused promotion does not interrupt the standby's snapshot transfer", () => {
     const cluster = new TestCluster(["a", "b"]).bootstrap();
     cluster.crash("b");

@@ -18,6 +18,19 @@ export function hasAuthority(turn: Turn): boolean {
   return s.lead.inSync.length === 0 || hasAllPromises(turn);
 }
 
+/** HA-51: whether a standby can replace a silent primary only on an operator's command. */
+export function needsOperator({ options }: Turn): boolean {
+  return options.arbiter === "peer" && options.policy === "consistency";
+}
+
+/**
+ * HA-6, HA-51: whether this primary knows that no other node has acknowledged a write. An operator
+ * who promotes a standby has stopped the primary first.
+ */
+export function mayServeReads(turn: Turn): boolean {
+  return turn.s.lead !== null && (needsOperator(turn) || hasAuthority(turn));
+}
+
 /** HA-4: the tick at which the lease and the promises obtained since the last stall end. */
 export function authorityDeadline(turn: Turn): number {
   const { s, options } = turn;

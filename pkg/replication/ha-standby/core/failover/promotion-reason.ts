@@ -6,6 +6,7 @@ import type { LeaseRecord } from "../../../ports/index.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import type { Turn } from "../turn.js";
+import { needsOperator } from "./authority.js";
 import { hasIntactMember, rolledBackPrimary } from "./rolled-back.js";
 
 /** The next action of a promotion attempt. */
@@ -69,6 +70,13 @@ export function failUnreachable(turn: Turn, ids: readonly NodeId[]): Decision {
     `if ${names} ${is} stopped and you accept the loss of what only ${have}: ${sh`nornicctl promote ${flags}`}`,
   );
 }
+
+/** HA-51: no lease limits the reads of such a primary. */
+const failMayServeReads = (id: NodeId) =>
+  fail(
+    `${id} does not answer; if it is running, it would keep serving reads that miss this node's writes`,
+    `${id} must be stopped first; then: nornicctl promote --others-stopped`,
+  );
 
 const failPrimaryExists = (id: NodeId) =>
   fail(`${id} is primary`, `run nornicctl switchover on ${id}`);
@@ -247,7 +255,12 @@ function decideWithoutArbiter(turn: Turn, attempt: PromotionAttempt): Decision {
     // HA-33: a manual promotion has not waited for the failover timeout, so first give the old
     // primary time to respond in case it is still alive.
     const hasQueried = attempt.ticket === null || isForcedAlone || haveAllResponded(turn, attempt);
-    return hasQueried || hasTimedOut(turn, attempt, ticks.fenceTicks) ? proceed("follow") : WAIT;
+    if (!hasQueried && !hasTimedOut(turn, attempt, ticks.fenceTicks)) return WAIT;
+    const hasStopped =
+      attempt.othersStopped || follow.yielded || attempt.answers.has(follow.primary);
+    return needsOperator(turn) && !hasStopped
+      ? failMayServeReads(follow.primary)
+      : proceed("follow");
   }
   if (isForcedAlone) return proceed("order");
   return decideByNewestLog(turn, attempt);

@@ -312,7 +312,7 @@ describe("with several standbys", () => {
       syncMode: "sync",
       ticks,
     }).bootstrap();
-    const order = { kind: "promote", ticket: 7, force: false, othersStopped: false } as const;
+    const order = { kind: "promote", ticket: 7, force: false, othersStopped: true } as const;
     cluster.crash("a");
     cluster.tick(TICKS.failoverTicks);
     cluster.dropKind = "heartbeat";
