@@ -21,26 +21,10 @@ const ESSENTIALS = [
   "openGraph",
   "ReplicationError",
 ];
-/** The values of `/storage` that the manual uses. Its other values are listed as internals. */
-const STORAGE_FOR_APPLICATIONS = [
-  "createMemoryStorage",
-  "encodeCanonicalOperations",
-  "encodeObjectOperation",
-  "encodeOperations",
-  "ObjectLeases",
-  "openObjectCatalogue",
-  "openRegionStorage",
-  "openSqliteStorage",
-  "planEviction",
-  "validateOperations",
-];
 
 const isValue = ({ symbol }) => symbol.flags & ts.SymbolFlags.Value;
-const isInternal = ({ page }, item) =>
-  page === "storage.md" && isValue(item) && !STORAGE_FOR_APPLICATIONS.includes(item.name);
 const docOf = (node) => statementOf(node).jsDoc?.at(-1) ?? {};
 const markdownOf = (parts) => `${parts.join("\n\n")}\n`;
-const isDeprecated = (node) => ts.getJSDocDeprecatedTag(node) !== undefined;
 const statementOf = (node) => (ts.isVariableDeclaration(node) ? node.parent.parent : node);
 const byName = (a, b) => a.name.localeCompare(b.name, "en");
 
@@ -97,11 +81,10 @@ function readEntries(root) {
   }));
 }
 
-/** The unexported types that the exports inherit from, or name in a member that is not deprecated. */
+/** The unexported types that the exports inherit from or name. */
 function supportingTypes(exported, listed, symbolAt) {
   const found = [];
   const visit = (node) => {
-    if (isDeprecated(node)) return;
     ts.forEachChild(node, visit);
     const isBase = ts.isExpressionWithTypeArguments(node);
     const name = isBase ? node.expression : (node.typeName ?? node.exprName ?? node.qualifier);
@@ -127,11 +110,7 @@ function codeOf(node) {
 }
 
 function reportOf({ name, exported, supporting }) {
-  const withoutComments = (node) =>
-    (isDeprecated(node) ? "// deprecated\n" : "") +
-    codeOf(node).replace(/^( *)\/\*\*.*?\*\/\n/gms, (text, indent) =>
-      text.includes("@deprecated") ? `${indent}// deprecated\n` : "",
-    );
+  const withoutComments = (node) => codeOf(node).replace(/^ *\/\*\*.*?\*\/\n/gms, "");
   const item = ({ name, symbol }) =>
     name === symbol.name
       ? symbol.declarations.map(withoutComments).join("\n")
@@ -150,7 +129,7 @@ function indexOf(entries) {
       "[Compatibility](../compatibility.md#operating-systems) lists the runtimes that were tried.",
     ...ESSENTIALS.flatMap((name) => introductionOf(name, entries)),
     "## All exports",
-    `${imports}\n- [Internals](internals.md): low-level exports, and types that cannot be imported`,
+    `${imports}\n- [Internals](internals.md): types that cannot be imported`,
   ]);
 }
 
@@ -167,7 +146,7 @@ function introductionOf(name, entries) {
 }
 
 function referenceOf(entry) {
-  const values = entry.exported.filter((item) => isValue(item) && !isInternal(entry, item));
+  const values = entry.exported.filter(isValue);
   const isEssential = ({ name }) => ESSENTIALS.includes(name);
   values.sort((a, b) => isEssential(b) - isEssential(a));
   const types = entry.exported.filter((item) => !isValue(item));
@@ -181,14 +160,10 @@ function referenceOf(entry) {
 }
 
 function internalsOf(entries) {
-  const values = entries.flatMap((entry) =>
-    entry.exported.filter((item) => isInternal(entry, item)),
-  );
   const types = entries.flatMap(({ supporting }) => supporting).sort(byName);
   return markdownOf([
     "# Internals",
     `${NOTICE} Applications rarely need these; begin with the [main exports](README.md).`,
-    ...groupOf("Low-level exports of nornic-replication/storage", values),
     ...groupOf("Types that are not exported", types),
   ]);
 }

@@ -47,6 +47,7 @@ const UNPUBLISHED = {
   "own-key-value-load": "test/harness/workloads/key-value-load.ts",
   "own-launcher": "cmd/testing/launcher/index.ts",
   "own-server": "test/harness/server-program.ts",
+  "own-shared-writer": "pkg/storage/threads/serve-shared-writer.ts",
   "own-sqlite-drivers": "test/support/sqlite/driver-bundle.ts",
   "own-transport-peer": "test/harness/peers/transport-peer-process.ts",
 };
@@ -56,8 +57,6 @@ const PROGRAMS = {
   "cmd/nornicd/main.js": "nornicd",
   "cmd/nornicctl/main.js": "nornicctl",
   "cmd/nornic-replication/main.js": "nornic-replication",
-  // Its path up to 0.8.0.
-  "cmd/testing/main.js": "nornic-replication",
 };
 
 const EXAMPLES = ["files", "key-value", "objects", "people", "world"];

@@ -219,6 +219,15 @@ describe("loadConfig", () => {
     expect(loadConfig({ env: links }).warnings).toEqual([]);
   });
 
+  it("refuses sqlite_local_files from every source, and names local_files", () => {
+    for (const options of [
+      { env: { NORNICDB_SQLITE_LOCAL_FILES: "cache.db" } },
+      { file: { path: "node.yaml", text: "sqlite_local_files: [cache.db]" } },
+      { overrides: { sqlite_local_files: "cache.db" } },
+    ])
+      expect(renderProblems(problemsOf(options))).toMatch(/did you mean (NORNICDB_)?local_files/i);
+  });
+
   it("CF-6 rejects incompatible timeouts (FC-159)", () => {
     const text = sentences({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "100ms" });
     expect(text).toContain("must be longer than NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT");

@@ -179,8 +179,14 @@ function redact(setting: SettingName, given: string | null): string | null {
   return given !== null && settingOf(setting).secret ? "(redacted)" : given;
 }
 
+/** Names that no longer exist. Ignoring one would silently change what is replicated. */
+const RENAMED = new Map([
+  ["sqlite_local_files", "local_files"],
+  ["NORNICDB_SQLITE_LOCAL_FILES", "NORNICDB_LOCAL_FILES"],
+]);
+
 function unknown(setting: string, known: readonly string[], what: string): Problem {
-  const nearest = nearestName(setting, known);
+  const nearest = RENAMED.get(setting) ?? nearestName(setting, known);
   const sentence = `is not a known ${what}; did you mean ${nearest}?`;
   return { setting, given: null, allowed: null, nearest, sentence };
 }
@@ -232,7 +238,8 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
     } else if (!OTHER_VARIABLES.includes(variable)) {
       const problem = unknown(variable, known, "variable");
       const ours = variable.toUpperCase().startsWith("NORNICDB_CLUSTER_");
-      const refused = ours || isMisspelling(variable.toUpperCase(), problem.nearest!);
+      const refused =
+        ours || RENAMED.has(variable) || isMisspelling(variable.toUpperCase(), problem.nearest!);
       (refused ? problems : warnings).push(problem);
     }
   }

@@ -84,7 +84,6 @@ export const SETTINGS = {
     list(path),
     "Files and directories that stay on their machine without a warning, also below one in `files`. `*` matches any text.",
   ),
-  sqlite_local_files: optional(list(path), "Further items for `local_files`."),
   lock_timeout: setting(
     duration({ minMs: 0, maxMs: DAY }),
     "0s",
@@ -764,23 +763,8 @@ export type SettingName = keyof typeof SETTINGS;
 type ValueOf<Name extends SettingName> =
   (typeof SETTINGS)[Name] extends Setting<infer T> ? T : never;
 
-/** Added after 0.5.0, so the values that a program has built for that release lack them. */
-type LaterSetting =
-  | "backup.s3.access_key_id_file"
-  | "bolt.receive_timeout"
-  | "sqlite_file"
-  | "files"
-  | "local_files"
-  | "sqlite_local_files"
-  | "cluster.node_from_peers"
-  | "cluster.primary_region"
-  | "cluster.release_id"
-  | "cluster.max_staleness";
-
 /** The parsed value of each setting. */
-export type Values = { readonly [Name in Exclude<SettingName, LaterSetting>]: ValueOf<Name> } & {
-  readonly [Name in LaterSetting]?: ValueOf<Name>;
-};
+export type Values = { readonly [Name in SettingName]: ValueOf<Name> };
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
 

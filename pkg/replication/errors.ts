@@ -117,7 +117,7 @@ export interface ErrorDetails {
    * not evaluated.
    */
   readonly replayed?: true | undefined;
-  /** @deprecated Internal: why the leader's write gate refused the write. The transaction layer handles it. */
+  /** @internal Why the leader's write gate refused the write. The transaction layer handles it. */
   readonly verdict?: string | undefined;
 }
 

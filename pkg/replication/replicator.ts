@@ -91,7 +91,7 @@ export interface WriteOptions extends ApplyOptions {
    * never forwarded, so it cannot follow a write of a later leader.
    */
   readonly term?: number | undefined;
-  /** @deprecated Internal: the transaction layer's locks and read set, which the leader checks. It is not logged. */
+  /** @internal The transaction layer's locks and read set, which the leader checks. It is not logged. */
   readonly claim?: JsonValue | undefined;
   /** @internal How replication orders and admits the write. It is not logged. */
   readonly routing?: WriteRouting | undefined;
@@ -107,7 +107,7 @@ export const isLocalLevel = (level: ReadLevel): boolean => level === "ONE" || le
 export interface Bookmark extends Position {
   /** A read is rejected if this node has another entry at that position. */
   readonly timeline?: string | undefined;
-  /** @deprecated Internal: the client's earlier bookmarks, which are checked but not waited for. */
+  /** @internal The client's earlier bookmarks, which are checked but not waited for. */
   readonly others?: readonly Bookmark[] | undefined;
 }
 
@@ -124,9 +124,9 @@ export interface ReadOptions extends ApplyOptions {
    * for uncommitted writes of that key.
    */
   readonly key?: string | undefined;
-  /** @deprecated Internal: implied for every read without a `key`. */
+  /** @internal Implied for every read without a `key`. */
   readonly ignoresUncommitted?: boolean | undefined;
-  /** @deprecated Internal: the read also waits for every write that was acknowledged through this node. */
+  /** @internal The read also waits for every write that was acknowledged through this node. */
   readonly seesOwnWrites?: boolean | undefined;
 }
 

@@ -59,7 +59,7 @@ export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "thread
   readonly resolver?: Resolver | undefined;
   /**
    * Replaces the CRDT merge rules, for fault injection in tests. Requires `threads: "single"`.
-   * @deprecated Internal.
+   * @internal
    */
   readonly rules?: RegionRules | undefined;
 }

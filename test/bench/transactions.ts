@@ -142,7 +142,7 @@ export async function run(): Promise<void> {
   const standby = await primary.addSynchronousStandby();
   const preload = ["--import", pathToFileURL("dist/lib/register.js").href];
   const underRun = [
-    "dist/cmd/testing/main.js",
+    "dist/cmd/nornic-replication/main.js",
     "run",
     "--instances",
     "all",

@@ -76,7 +76,7 @@ export class Graph extends BaseNode<GraphWrites> {
   readonly sqlUrl: string | null;
   readonly #deps: GraphDeps;
 
-  /** @deprecated Internal: `openGraph` creates the instance. */
+  /** @internal `openGraph` creates the instance. */
   constructor(deps: GraphDeps) {
     super(deps);
     this.#deps = deps;

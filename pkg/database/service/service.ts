@@ -26,7 +26,7 @@ export interface WriteOptions {
   /**
    * True if the operations were produced by a query. A retry with the same request id then counts
    * as the same request, even if running the query again produces different operations.
-   * @deprecated Internal.
+   * @internal
    */
   readonly isQuery?: boolean | undefined;
   readonly timeoutMs?: number | undefined;
@@ -36,13 +36,13 @@ export interface WriteOptions {
   readonly term?: number | undefined;
   /** Aborts the wait, but not the write. */
   readonly signal?: AbortSignal | undefined;
-  /** @deprecated Internal: the caller does not read the operations' results, so the list may be empty. */
+  /** @internal The caller does not read the operations' results, so the list may be empty. */
   readonly omitsResults?: boolean | undefined;
-  /** @deprecated Internal: the locks and the read set of a transaction's commit, which the leader checks. */
+  /** @internal The locks and the read set of a transaction's commit, which the leader checks. */
   readonly claim?: JsonValue | undefined;
-  /** @deprecated Internal: the client of a write outside a transaction, listed during a lock wait. */
+  /** @internal The client of a write outside a transaction, listed during a lock wait. */
   readonly client?: SessionClient | undefined;
-  /** @deprecated Internal: the writes with this option are applied in call order. */
+  /** @internal The writes with this option are applied in call order. */
   readonly isOrdered?: boolean | undefined;
   /** @internal The values come from JSON without types, so unchanged ones keep their stored type. */
   readonly isReadable?: boolean | undefined;

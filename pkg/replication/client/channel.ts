@@ -65,8 +65,6 @@ export interface PositionResponse {
   readonly call: number;
   readonly position: Position;
   readonly lease?: Grant | undefined;
-  /** @deprecated Ignored: `lease` replaces it. */
-  readonly grant?: number | undefined;
 }
 
 /** Messages from the node to the client. */

@@ -38,7 +38,7 @@ const PROMOTE_OPTIONS = operationOptions<PromoteOptions>({ force: ANY, othersSto
  * primary) act on this node; the other operations act on the primary and all its standbys.
  */
 export class HaStandbyReplicator extends ClusterReplicator<"ha_standby"> {
-  /** @deprecated Internal: `createReplicator` creates the instance. */
+  /** @internal `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("ha_standby", deps);
   }

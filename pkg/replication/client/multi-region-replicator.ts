@@ -110,7 +110,7 @@ const PAGE_MAX = 1_000;
 export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
   readonly #deps: MultiRegionDeps;
 
-  /** @deprecated Internal: `createReplicator` creates the instance. */
+  /** @internal `createReplicator` creates the instance. */
   constructor(deps: MultiRegionDeps) {
     super("multi_region", deps);
     this.#deps = deps;

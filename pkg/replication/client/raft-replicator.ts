@@ -101,7 +101,7 @@ export abstract class RaftGroupReplicator<
 
 /** Mode `raft`: a write is acknowledged once a majority of the voters has it on disk. */
 export class RaftReplicator extends RaftGroupReplicator<"raft"> {
-  /** @deprecated Internal: `createReplicator` creates the instance. */
+  /** @internal `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("raft", deps);
   }

@@ -127,7 +127,7 @@ type NodeResponse = PositionResponse | Health | JsonValue;
  * matches responses to requests and enforces timeouts.
  */
 export class ReplicatorClient implements Replicator {
-  /** @deprecated Internal: requests between the servers of a cluster. */
+  /** @internal Requests between the servers of a cluster. */
   readonly memberCalls = new MemberCalls(async (call) => {
     if (this.#deps.mode === "standalone") return [];
     // The node reports the members that time out, so it must not be interrupted before that.
@@ -158,7 +158,7 @@ export class ReplicatorClient implements Replicator {
   /** Number of calls waiting for startup. */
   #awaitingStart = 0;
 
-  /** @deprecated Internal: `createReplicator` creates the instance. */
+  /** @internal `createReplicator` creates the instance. */
   constructor(deps: ClientDeps) {
     this.#deps = deps;
     this.logger = deps.logger ?? silentLogger;
@@ -345,12 +345,12 @@ export class ReplicatorClient implements Replicator {
     return this.#cachedTimestamp.text;
   }
 
-  /** @deprecated Internal: the last write that was acknowledged through this node. */
+  /** @internal The last write that was acknowledged through this node. */
   get lastAcknowledged(): Position {
     return this.#pending.lastAcknowledged;
   }
 
-  /** @deprecated Internal: undefined until the node has started. */
+  /** @internal Undefined until the node has started. */
   get readLease(): ReadLease | undefined {
     return this.#lease;
   }

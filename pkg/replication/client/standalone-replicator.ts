@@ -2,7 +2,7 @@ import { BaseReplicator, type ReplicatorDeps } from "./base-replicator.js";
 
 /** Mode `standalone`: one node. A write is acknowledged once it is in the local WAL and applied. */
 export class StandaloneReplicator extends BaseReplicator<"standalone"> {
-  /** @deprecated Internal: `createReplicator` creates the instance. */
+  /** @internal `createReplicator` creates the instance. */
   constructor(deps: ReplicatorDeps) {
     super("standalone", deps);
   }

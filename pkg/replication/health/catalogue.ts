@@ -140,7 +140,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     ...CRITICAL,
     check: "application",
     remedy:
-      "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_SQLITE_LOCAL_FILES",
+      "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_LOCAL_FILES",
   },
   unclassified: {
     ...CRITICAL,

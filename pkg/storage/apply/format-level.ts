@@ -3,7 +3,7 @@
  *
  * The semantics of applying an entry may change only with the format level. A log entry raises the
  * level, so all replicas switch at the same index. To change the semantics, add a feature here,
- * test it with `isFeatureEnabled`, and keep the old behaviour for lower levels.
+ * test it with `isFeatureEnabled`, and keep the old behaviour for the replay of older entries.
  */
 export const FEATURE_LEVELS = {
   /** The `touch_node` and `touch_edge` operations, which advance only an entity's version. */

@@ -13,7 +13,7 @@ export interface ObjectCatalogueOptions extends StoreOptions {
   /**
    * Enables group commit. Without timers, each applied batch of log entries is committed to SQLite
    * immediately.
-   * @deprecated Internal.
+   * @internal
    */
   readonly timers?: Timers | undefined;
 }

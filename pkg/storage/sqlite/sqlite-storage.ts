@@ -36,19 +36,19 @@ export interface SqliteStorageOptions extends StoreOptions {
   /**
    * With `threads: "worker"`: a custom entry script for the writer thread, so that the thread can
    * also run other work. The script serves the storage by calling `serveSharedWriter`.
-   * @deprecated Internal.
+   * @internal
    */
   readonly writerProgram?: URL | undefined;
   /**
    * In `single` thread mode, timers enable group commit; without them each batch is committed
    * immediately. In `worker` mode they are used only for the startup timeout, since the writer
    * thread has its own timers.
-   * @deprecated Internal.
+   * @internal
    */
   readonly timers?: Timers | undefined;
   /**
    * In `single` thread mode, the clock of `timers`. With it, scrubs use a fifth of a core.
-   * @deprecated Internal.
+   * @internal
    */
   readonly clock?: Clock | undefined;
   /** Called when a worker thread dies. All later calls to the storage fail. */

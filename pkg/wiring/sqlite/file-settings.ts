@@ -19,7 +19,7 @@ export function fileSettings(
   return {
     directory: START_DIRECTORY,
     listed: values.files ?? [],
-    local: [...(values.local_files ?? []), ...(values.sqlite_local_files ?? [])],
+    local: values.local_files ?? [],
     database,
     hasPlainBackup:
       Boolean(backup) && !values["backup.encryption_key"] && !values["backup.encryption_key_file"],

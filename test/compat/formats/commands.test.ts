@@ -4,9 +4,6 @@ import {
   encodeCanonicalOperations,
   encodeObjectOperation,
   encodeOperations,
-  encodeQueryWrites,
-  encodeRegionOperation,
-  encodeRows,
   type ObjectOperation,
   type Operation,
   openObjectCatalogue,
@@ -16,8 +13,14 @@ import {
 } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { StateMachine } from "../../../pkg/replication/ports/index.js";
-import { decodeCommand, encodePackedOperations } from "../../../pkg/storage/graph/commands.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
+import {
+  decodeCommand,
+  encodePackedOperations,
+  encodeQueryWrites,
+} from "../../../pkg/storage/graph/commands.js";
 import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.js";
+import { encodeRows } from "../../../pkg/storage/tables/row-command.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
 import { type Cases, expectFixture } from "./fixture.js";
 import { openStateLog, readStored } from "./state-log.js";

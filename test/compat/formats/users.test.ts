@@ -2,15 +2,15 @@ import { expect, it } from "vitest";
 import { createVerifier } from "../../../pkg/admin/auth/scram.js";
 import {
   createMemoryStorage,
-  encodeRegionOperation,
-  encodeRows,
   openRegionStorage,
   openSqliteStorage,
 } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
 import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
+import { encodeRows } from "../../../pkg/storage/tables/row-command.js";
 import { withUserGuards } from "../../../pkg/storage/users/user-guards.js";
 import { createUser } from "../../support/user-operations.js";
 import { type Cases, expectFixture } from "./fixture.js";

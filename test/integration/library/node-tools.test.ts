@@ -71,7 +71,7 @@ it.each(["standalone", "ha_standby", "raft"] as const)(
 
 it("run loads neither the graph, the launcher nor the simulator", async () => {
   const { flags, loaded } = recordModules();
-  const program = path.join(ROOT, "dist/cmd/testing/main.js");
+  const program = path.join(ROOT, "dist/cmd/nornic-replication/main.js");
   const env = { NORNICDB_SQLITE_FILE: path.join(testDirectory(), "app.db") };
   const { code, err } = await runNode([...flags, program, "run", "--", "true"], env);
   expect(code, err).toBe(0);

@@ -122,7 +122,7 @@ it("a cluster starts from a snapshot, and its first node can be restarted", asyn
 
 it("from a shell, the server prints its addresses and stops on Ctrl-C", async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), "test-server-"));
-  const program = path.join(ROOT, "dist/cmd/testing/main.js");
+  const program = path.join(ROOT, "dist/cmd/nornic-replication/main.js");
   const serve = async (args: readonly string[], use: (http: string) => Promise<void>) => {
     const child = spawn(process.execPath, [program, ...args], {
       stdio: ["ignore", "pipe", "inherit"],

@@ -1,9 +1,10 @@
 import { expect, it, onTestFinished } from "vitest";
-import { encodeRegionOperation, openRegionStorage } from "../../../pkg/api/storage.js";
+import { openRegionStorage } from "../../../pkg/api/storage.js";
 import type { RegionId } from "../../../pkg/base/index.js";
 import { RegionAccess } from "../../../pkg/replication/multi-region/region-access.js";
 import { scan } from "../../../pkg/replication/multi-region/verify/scan.js";
 import type { RegionQuery, RegionResults } from "../../../pkg/replication/ports/index.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
 import { openStateLog } from "../../compat/formats/state-log.js";
 
 const EU = "eu" as RegionId;

@@ -209,6 +209,6 @@ it("warns of each other database that is written, unless it may stay local", asy
       ${OPEN} db.backup("copy.db");`,
   });
   new Database(app.at("read.db")).exec("PRAGMA journal_mode = WAL; CREATE TABLE t (v)").close();
-  const { exit, err } = await app.run({ NORNICDB_SQLITE_LOCAL_FILES: "cache,session-*.db" });
+  const { exit, err } = await app.run({ NORNICDB_LOCAL_FILES: "cache,session-*.db" });
   expect([exit, err.match(/[\w-]+\.db(?= was written)/g)]).toEqual([0, ["budget.db"]]);
 });

@@ -29,7 +29,7 @@ it("adopts the file once, keeps it unchanged, and exits after the application's 
   );
   fs.symlinkSync("app.db", app.at("link.db"));
   const original = fs.readFileSync(app.at("app.db"));
-  const env = { EXIT: "1", NORNICDB_SQLITE_LOCAL_FILES: "other.db" };
+  const env = { EXIT: "1", NORNICDB_LOCAL_FILES: "other.db" };
   expect(await app.run(env)).toEqual({ exit: 3, out: "rows old\n", err: "" });
   expect(await app.run()).toEqual({ exit: 0, out: "rows old,last\n", err: "" });
   expect(fs.readFileSync(app.at("app.db.original"))).toEqual(original);
@@ -256,7 +256,12 @@ for (const [mode, ...ids] of [
     async () => {
       const cluster = await freePorts(mode === "multi_region" ? 2 : 3);
       const flags = `--mode ${mode} --cluster-port ${cluster} --http-port 0 --port 0`.split(" ");
-      const args = [path.join(ROOT, "dist/cmd/testing/main.js"), "cluster", ...flags, "app.cjs"];
+      const args = [
+        path.join(ROOT, "dist/cmd/nornic-replication/main.js"),
+        "cluster",
+        ...flags,
+        "app.cjs",
+      ];
       const app = project({ "app.cjs": SERVE }, "old");
       const original = fs.readFileSync(app.at("app.db"));
       const launcher = app.start({}, args);

@@ -78,7 +78,7 @@ it("an application that writes only another database serves, but is not ready", 
   expect(await server.ctl("doctor")).toMatch(/^exit 2\n.*application_unreplicated .*App\.db/s);
   expect(await server.current.signal("SIGTERM")).toBe(0);
 
-  const env = { NORNICDB_SQLITE_LOCAL_FILES: "App.db" };
+  const env = { NORNICDB_LOCAL_FILES: "App.db" };
   const listed = await Server.create(env, { release: "mistyped" });
   listed.run(SERVER);
   await listed.serves();

@@ -17,6 +17,11 @@ import {
 } from "../../../pkg/base/index.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import {
+  connectStateMachine,
+  type WriterPortSource,
+} from "../../../pkg/state-machine/state-machine-port.js";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
 import { encodeUserCommand } from "../../../pkg/storage/index.js";
 import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.js";
 import { Entries } from "../../contract/entries.js";
@@ -82,7 +87,7 @@ describe("state machine contract: a writer that shares its thread, and migrates 
     writeFileSync(
       writerProgram,
       `import { workerData } from "node:worker_threads";
-       import { serveSharedWriter } from "${bundleUrl("storage")}";
+       import { serveSharedWriter } from "${bundleUrl("own-shared-writer")}";
        serveSharedWriter(workerData, (machine, setup, port) => port.postMessage("shared"));`,
     );
     const storage = await storagePackage.openSqliteStorage({ ...settings, writerProgram });
@@ -114,9 +119,9 @@ test("a region store on worker threads exports changes, lists conflicts, reopens
   const contains = new Map([[us, 1]]);
   const receive = { op: "receive", from: us, upTo: 1, contains, texts: [theirs] } as const;
   const entries = [
-    log.plain(storagePackage.encodeRegionOperation({ op: "settle", settings })),
+    log.plain(encodeRegionOperation({ op: "settle", settings })),
     log.command([{ op: "put_node", id: "a", properties: { x: "eu" } }]),
-    log.plain(storagePackage.encodeRegionOperation(receive)),
+    log.plain(encodeRegionOperation(receive)),
     log.command([{ op: "put_node", id: "b" }]),
   ];
   const shown = async (storage: typeof single | typeof threads.machine) => {
@@ -160,8 +165,8 @@ test("a region store on worker threads exports changes, lists conflicts, reopens
 
 test("a state machine client on another thread behaves like the storage itself", async () => {
   const { machine: storage, destroy } = await open();
-  const source = storage as typeof storage & import("../../../pkg/api/storage.js").WriterPortSource;
-  const remote = storagePackage.connectStateMachine(source.writerPort());
+  const source = storage as typeof storage & WriterPortSource;
+  const remote = connectStateMachine(source.writerPort());
   const log = new Entries();
   await remote.applyBatch([log.command([{ op: "put_node", id: "a" }]), log.other("marker")]);
   const position = await remote.getWALPosition();
@@ -221,8 +226,8 @@ test("ST-33 when a thread dies, every call fails and the owner is notified (FC-1
     threads: "worker",
     onFailure: failed.resolve,
   });
-  const source = storage as typeof storage & import("../../../pkg/api/storage.js").WriterPortSource;
-  const remote = storagePackage.connectStateMachine(source.writerPort());
+  const source = storage as typeof storage & WriterPortSource;
+  const remote = connectStateMachine(source.writerPort());
   await remote.getWALPosition();
   // A one-way call without a handler simulates a bug that crashes the thread.
   source.writerPort().postMessage({ method: "missing", args: [] });

@@ -73,9 +73,7 @@ function isListed(file: string): boolean {
 function listedPaths(): readonly string[] {
   try {
     const { values } = loadSettings({ env: process.env });
-    return [values.files, values.local_files, values.sqlite_local_files].flatMap(
-      (one) => one ?? [],
-    );
+    return [values.files, values.local_files].flatMap((one) => one ?? []);
   } catch {
     // The open of the replicated file reports invalid settings.
     return [];
