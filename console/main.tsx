@@ -5,6 +5,8 @@
 import { render } from "preact";
 import { App } from "./app/app.js";
 import { applyStoredTheme } from "./app/theme.js";
+import { escapeRenderedText } from "./ui/printable-view.js";
 
+escapeRenderedText();
 applyStoredTheme();
 render(<App />, document.getElementById("app")!);

@@ -57,7 +57,7 @@ import type { Io } from "./io.js";
 import type { CommandResult, Print } from "./output.js";
 import type { SettingsOptions } from "./settings.js";
 import type { CypherOptions } from "./shell/cypher/command.js";
-import { FORMATS } from "./shell/printers.js";
+import { FORMATS, formatOf } from "./shell/printers.js";
 import type { SqlOptions } from "./shell/sql/command.js";
 
 type Globals = ClientOptions & { readonly json?: boolean };
@@ -284,9 +284,10 @@ function addCypher(program: Command, io: Io): void {
       [],
     )
     .addOption(new Option("--format <format>", "output format").choices(FORMATS))
+    .option("--spreadsheet", "print CSV that spreadsheets read as UTF-8, and with formulas as text")
     .action(async (statement: string | undefined, _options, command: Command) => {
-      const { json, ...given } = command.optsWithGlobals<CypherOptions & Globals>();
-      const options = { ...given, format: given.format ?? (json ? "json" : "table") };
+      const given = command.optsWithGlobals<CypherOptions & Globals>();
+      const options = { ...given, format: formatOf(given) };
       // Loaded on demand: only this subcommand needs the Neo4j driver.
       const { cypher } = await import("./shell/cypher/command.js");
       await cypher(statement, options, io, (failure) => io.err(failureText(failure)));
@@ -300,9 +301,10 @@ function addSql(program: Command, io: Io): void {
     .argument("[statement]", "SQL statements, separated by semicolons")
     .option("-f, --file <file>", "run this script")
     .addOption(new Option("--format <format>", "output format").choices(FORMATS))
+    .option("--spreadsheet", "print CSV that spreadsheets read as UTF-8, and with formulas as text")
     .action(async (statement: string | undefined, _options, command: Command) => {
-      const { json, ...given } = command.optsWithGlobals<SqlOptions & Globals>();
-      const options = { ...given, format: given.format ?? (json ? "json" : "table") };
+      const given = command.optsWithGlobals<SqlOptions & Globals>();
+      const options = { ...given, format: formatOf(given) };
       const { sql } = await import("./shell/sql/command.js");
       await sql(statement, options, io, (failure) => io.err(failureText(failure)));
     });

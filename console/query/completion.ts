@@ -1,3 +1,4 @@
+import { printableText } from "../../pkg/base/printable.js";
 import { COMMAND_NAMES } from "../script/commands.js";
 import { quoteName } from "../values/literal.js";
 import { KEYWORDS, openBracket, QUOTED } from "./cypher-syntax.js";
@@ -14,7 +15,7 @@ export interface Vocabulary extends Partial<Omit<Schema, "nodes" | "edges">> {
 }
 
 const named = (detail: string, names: readonly string[] = [], toText = quoteName) =>
-  names.map((label) => ({ label, apply: toText(label), detail }));
+  names.map((label) => ({ label: printableText(label), apply: toText(label), detail }));
 const verbatim = (name: string) => name;
 
 /**

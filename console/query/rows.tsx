@@ -1,3 +1,4 @@
+import { printableJson } from "../../pkg/base/printable.js";
 import type { Json } from "../api/types.js";
 import { Scroller } from "../ui/card.js";
 import { number } from "../ui/format.js";
@@ -56,7 +57,7 @@ export function RowsJson({ columns, rows }: RowsProps) {
         </Notice>
       )}
       <Scroller label="Rows as JSON">
-        <pre class="json">{text.slice(0, JSON_CHARS_MAX)}</pre>
+        <pre class="json">{printableJson(text.slice(0, JSON_CHARS_MAX))}</pre>
       </Scroller>
     </>
   );

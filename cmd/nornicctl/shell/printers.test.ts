@@ -6,6 +6,10 @@ it("CSV distinguishes the empty string from null", () => {
   const out = (part: string): void => {
     text += part;
   };
-  printerOf("csv", { columns: ["a", "b", "c"], out, width: undefined }).row(["", null, "x"]);
+  printerOf("csv", { columns: ["a", "b", "c"], out, warn: out, width: undefined }).row([
+    "",
+    null,
+    "x",
+  ]);
   expect(text).toBe('a,b,c\r\n"",,x\r\n');
 });

@@ -1,10 +1,18 @@
 import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
 import { printableJson, printableLines } from "../../../pkg/base/printable.js";
+import {
+  BYTE_ORDER_MARK,
+  formulaWarning,
+  toSpreadsheet,
+} from "../../../pkg/database/transfer/csv/spreadsheet.js";
+import { csvField } from "../../../pkg/database/transfer/quoting.js";
+import { usageError } from "../failure.js";
 import { TableRenderer } from "./table.js";
 import { valueJson, valueText } from "./values.js";
 
 export const FORMATS = ["table", "json", "csv", "plain"] as const;
-export type Format = (typeof FORMATS)[number];
+/** `spreadsheet` is `csv` under `--spreadsheet`. */
+export type Format = (typeof FORMATS)[number] | "spreadsheet";
 
 /** Prints the records of one statement as they arrive. */
 export interface Printer {
@@ -15,6 +23,7 @@ export interface Printer {
 export interface PrinterOptions {
   readonly columns: readonly string[];
   readonly out: (text: string) => void;
+  readonly warn: (line: string) => void;
   /** Terminal width; undefined if the output is not a terminal. */
   readonly width: number | undefined;
   /** Formats a table cell. Defaults to openCypher literal syntax. */
@@ -28,8 +37,22 @@ const PRINTERS: Readonly<Record<Format, (options: PrinterOptions) => Printer>> =
   table: tablePrinter,
   json: jsonPrinter,
   csv: csvPrinter,
+  spreadsheet: (options) => csvPrinter(options, true),
   plain: plainPrinter,
 };
+
+interface FormatFlags {
+  readonly format?: Format | undefined;
+  readonly json?: boolean | undefined;
+  readonly spreadsheet?: boolean | undefined;
+}
+
+export function formatOf({ format, json, spreadsheet }: FormatFlags): Format {
+  const chosen = format ?? (json ? "json" : undefined);
+  if (!spreadsheet) return chosen ?? "table";
+  if (chosen === undefined || chosen === "csv") return "spreadsheet";
+  throw usageError(`--spreadsheet does not apply to the format ${chosen}`, "pass --format csv");
+}
 
 export function printerOf(format: Format, options: PrinterOptions): Printer {
   return PRINTERS[format](options);
@@ -68,17 +91,25 @@ function jsonPrinter({ columns, out }: PrinterOptions): Printer {
   };
 }
 
-function csvPrinter({ columns, out }: PrinterOptions): Printer {
-  const line = (cells: readonly unknown[]) => out(`${cells.map(csvCell).join(",")}\r\n`);
-  if (columns.length > 0) line(columns);
-  return { row: line, end: () => {} };
-}
+/** SQL returns numbers as text. A number is never a formula, although it may have a minus sign. */
+const NEGATIVE_NUMBER = /^-(\d+(\.\d+)?(e[+-]?\d+)?|Infinity)$/i;
 
 /** Null is an empty field and the empty string is `""`, as in `COPY` and `LOAD CSV`. */
-function csvCell(value: unknown): string {
-  if (valueJson(value) === null) return "";
-  const text = bareText(value);
-  return /^$|[",\r\n]|^\s|\s$/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+function csvPrinter({ columns, out, warn }: PrinterOptions, isForSpreadsheet = false): Printer {
+  let warning: string | undefined;
+  const field = (value: unknown): string => {
+    if (valueJson(value) === null) return "";
+    const text = bareText(value);
+    if (NEGATIVE_NUMBER.test(text)) return text;
+    if (!isForSpreadsheet) warning ??= formulaWarning(text);
+    return csvField(isForSpreadsheet ? toSpreadsheet(text) : text, ",");
+  };
+  const line = (cells: readonly unknown[]) => `${cells.map(field).join(",")}\r\n`;
+  if (columns.length > 0) out((isForSpreadsheet ? BYTE_ORDER_MARK : "") + line(columns));
+  return {
+    row: (values) => out(line(values)),
+    end: () => warning !== undefined && warn(`warning: ${warning}\n`),
+  };
 }
 
 /** Tab-separated values without a header, for scripts. */

@@ -1,6 +1,8 @@
+import { format } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { Logger } from "../index.js";
-import { pinoLogger } from "./logger.js";
+import { toLogger } from "../logger.js";
+import { pinoLogger, prettyFormat } from "./logger.js";
 import { warningLogger } from "./warning-logger.js";
 
 const AUDITED = [{ level: "info", event: "admin_command", audit: true }];
@@ -22,4 +24,23 @@ it("writes audit lines to standard error if the application has no logger", () =
   onTestFinished(() => write.mockRestore());
   logBoth(warningLogger());
   expect(write.mock.calls.map(([line]) => JSON.parse(String(line)))).toMatchObject(AUDITED);
+});
+
+it("no logger writes the control characters of a message or a field", async () => {
+  const text = "a\x1b[2J\u009b\u202e\nforged";
+  const lines: string[] = [];
+  const write = (...parts: unknown[]) => void lines.push(format(...parts));
+  const destination = { write };
+  const loggers = [
+    pinoLogger({ level: "info", destination }).logger,
+    pinoLogger({ level: "info", destination, format: await prettyFormat({ colors: false }) })
+      .logger,
+    warningLogger((message, { detail }) => write(message, detail)),
+    toLogger({ info: write, warn: write, error: write }),
+    toLogger({ log: write, warn: write, error: write }),
+  ];
+  for (const logger of loggers) logger?.log("error", "file_failed", text, { path: text });
+  expect(lines).toHaveLength(loggers.length);
+  for (const line of lines) expect(line).not.toMatch(/(?!\n)[\p{Cc}\p{Cf}]|^forged/mu);
+  expect(JSON.parse(lines[0] as string)).toMatchObject({ msg: text, path: text });
 });

@@ -1,8 +1,10 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { sh } from "../../../pkg/base/shell.js";
 import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 
@@ -101,3 +103,19 @@ it("runs an interactive session on a terminal", requires("script"), async () => 
   const history = readFileSync(path.join(folder, ".nornicctl_history"), "utf8").split("\n");
   expect(history[0]).toBe("CREATE (:Person {name: 'Ada'});");
 });
+
+it.each(["table", "csv", "json", "plain"])(
+  "the format %s sends no control character to a terminal",
+  requires("script"),
+  async (format) => {
+    const statement = String.raw`RETURN "a\u001b[2J\u009b\u202e\rb" AS v`;
+    const args = [NORNICCTL, "cypher", statement, "--endpoint", server.url, "--format", format];
+    const { stdout } = await promisify(execFile)(
+      "script",
+      ["-qfec", sh`stty cols 80; ${[process.execPath, ...args]}`, "/dev/null"],
+      { env: { ...process.env, SHELL: "/bin/sh" } },
+    );
+    expect(stdout).toMatch(/a\\u\W*0*1b.*202e/);
+    expect(stdout.replace(/\r*\n/g, "")).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+  },
+);

@@ -652,7 +652,7 @@ describe("the console in Chromium", requires("chromium"), () => {
     await query(
       "eu1",
       `CREATE (:Person {token: "t", name: "Ada", nick: "Countess"})-[:KNOWS]->(:Person {name: "Bob"}),
-        (:City {title: "Turin"})`,
+        (:City {title: "Tu\u202erin"})`,
     );
     await cluster.put("eu1", "last");
     await cluster.waitForProperties("us1", "last", {});
@@ -666,12 +666,14 @@ describe("the console in Chromium", requires("chromium"), () => {
     const knows = '(:Person "Ada")-[:KNOWS]->(:Person "Bob")';
     const { out } = await cluster.ctl("eu1", "conflicts", "list");
     expect(out.match(/(?<= [ne]:\S+ )\(.*?\)(?= {2})/g)?.sort()).toEqual([
-      '(:City "Turin")',
+      '(:City "Tu\\u{202e}rin")',
       '(:Person "Ada")',
       knows,
     ]);
 
     const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+    await sees(page.locator("body"), '(:City "Tu\\u{202e}rin")');
+    expect(await page.content()).not.toContain("\u202e");
     await show(page, '(:Person "Ada")');
     await sees(region(page, "Result"), "Ada");
     await page.evaluate(`localStorage.setItem("nornic.captions", '[["Person","property:nick"]]')`);

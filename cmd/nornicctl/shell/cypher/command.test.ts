@@ -45,6 +45,18 @@ it("prints a result as table, JSON, CSV and plain values", async () => {
   expect((await cypher([PEOPLE, "--format", "plain"])).out).toBe("Ada\t1815\nCharles\t\n");
 });
 
+it("CSV keeps its values, and protects formulas under --spreadsheet", async () => {
+  const statement = "RETURN '=1+1' AS `@a`, -2 AS b, 'x;=1' AS c";
+  expect(await cypher([statement, "--format", "csv"])).toMatchObject({
+    out: '@a,b,c\r\n=1+1,-2,"x;=1"\r\n',
+    err: expect.stringContaining("--spreadsheet"),
+  });
+  const safe = { out: `\uFEFF'@a,b,c\r\n'=1+1,-2,"x;=1"\r\n`, err: "" };
+  expect(await cypher([statement, "--format", "csv", "--spreadsheet"])).toMatchObject(safe);
+  expect(await cypher(["--spreadsheet"], `:format csv\n${statement};`)).toMatchObject(safe);
+  expect((await cypher([statement, "--json", "--spreadsheet"])).err).toContain("does not apply");
+});
+
 it("JSON shows values as POST /query does", async () => {
   const statement = `MATCH p = (a:Person)-[k:KNOWS]->() RETURN a, k, p, 2.0 AS float, 9007199254740993 AS big,
     date('2026-01-31') AS day, point({x: 1, y: 2}) AS point, {a: [1, null]} AS map`;

@@ -37,10 +37,12 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
   readonly #connection: BoltConnection;
   readonly #io: Io;
   readonly #parameters = new Map<string, unknown>();
+  readonly #csvFormat: Format;
   #format: Format;
 
   constructor(connection: BoltConnection, format: Format, io: Io) {
     super();
+    this.#csvFormat = format === "spreadsheet" ? format : "csv";
     this.#connection = connection;
     this.#format = format;
     this.#io = io;
@@ -129,7 +131,12 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
       buffered += more;
       if (buffered.length > OUTPUT_BUFFER_CHARS) flush();
     };
-    const printer = printerOf(this.#format, { columns, out, width: this.#io.columns?.() });
+    const printer = printerOf(this.#format, {
+      columns,
+      out,
+      warn: this.#io.err,
+      width: this.#io.columns?.(),
+    });
     let rows = 0;
     try {
       for await (const record of result) {
@@ -232,7 +239,7 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
         const format = FORMATS.find((one) => one === argument);
         if (format === undefined)
           throw usageError(`unknown format ${argument}`, `use one of ${FORMATS.join(", ")}`);
-        this.#format = format;
+        this.#format = format === "csv" ? this.#csvFormat : format;
         return "";
       },
     },

@@ -24,6 +24,7 @@ export class ResultPrinter implements ResultSink {
     this.#printer = printerOf(this.#format, {
       columns: columns.map(({ name }) => name),
       out: (text) => this.#out(text),
+      warn: this.#io.err,
       width: this.#io.columns?.(),
       cell: (value) => (value === null ? "NULL" : String(value)),
     });

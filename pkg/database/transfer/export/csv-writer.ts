@@ -1,5 +1,5 @@
 import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { toSpreadsheet } from "../csv/spreadsheet.js";
+import { BYTE_ORDER_MARK, formulaWarning, toSpreadsheet } from "../csv/spreadsheet.js";
 import { delimiterOf } from "../file-format.js";
 import type { EntityLine } from "../jsonl.js";
 import type { ExportOptions } from "../options.js";
@@ -22,9 +22,8 @@ export class CsvWriter {
     this.#warn = warn;
   }
 
-  /** Without a byte-order mark, Excel reads UTF-8 in the system's legacy encoding. */
   header(names: readonly string[]): string {
-    return (this.#isForSpreadsheet ? "\uFEFF" : "") + this.row(names);
+    return (this.#isForSpreadsheet ? BYTE_ORDER_MARK : "") + this.row(names);
   }
 
   row(cells: readonly Cell[]): string {
@@ -34,11 +33,11 @@ export class CsvWriter {
   /** Null is an empty field and the empty string is `""`, as in `COPY` and `LOAD CSV`. */
   #field(cell: Cell): string {
     if (cell === null) return "";
-    let text = typeof cell === "string" ? cell : cell.number;
-    if (typeof cell === "string" && this.#isForSpreadsheet) text = toSpreadsheet(text);
-    else if (typeof cell === "string" && /^[=+\-@]./.test(text))
-      this.#warn("a spreadsheet would read some text as a formula; --spreadsheet prevents that");
-    return csvField(text, this.#delimiter);
+    if (typeof cell !== "string") return csvField(cell.number, this.#delimiter);
+    if (this.#isForSpreadsheet) return csvField(toSpreadsheet(cell), this.#delimiter);
+    const warning = formulaWarning(cell);
+    if (warning !== undefined) this.#warn(warning);
+    return csvField(cell, this.#delimiter);
   }
 }
 
