@@ -30,6 +30,8 @@ export interface ConfigReloaderDeps {
   readonly logger: Logger;
   /** Applies the settings atomically: on rejection nothing has changed. */
   readonly apply: (config: Config) => Promise<void>;
+  /** Applies the tokens file alone. @returns whether it is valid */
+  readonly reloadTokens: (config: Config) => boolean;
 }
 
 /** Reloads the settings of a running server, also when a secret file changes, and logs what changed. */
@@ -62,7 +64,8 @@ export class ConfigReloader {
 
   #watch(digests: SecretDigests): void {
     this.#watcher?.close();
-    const deps = { timers: this.#deps.timers, logger: this.#deps.logger, digests };
+    const reloadTokens = (): boolean => this.#deps.reloadTokens(this.#last.config);
+    const deps = { timers: this.#deps.timers, logger: this.#deps.logger, digests, reloadTokens };
     this.#watcher = pollSecretFiles(this.#inEffect(this.#last), deps, () => this.reload());
   }
 
@@ -96,7 +99,9 @@ export class ConfigReloader {
     } catch (error) {
       const reason =
         error instanceof ConfigError ? renderProblems(error.problems) : describeError(error);
-      const kept = "Nothing was reloaded; the previous settings stay in effect";
+      this.#watcher?.applyTokens();
+      const except = this.#last.config.authTokensFile === null ? "" : ", except for changed tokens";
+      const kept = `Nothing was reloaded; the previous settings stay in effect${except}`;
       logger.log("error", "reload_failed", `${kept}: ${reason}`);
       return { error };
     }

@@ -30,11 +30,10 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
 export async function serve(load: () => LoadedConfig, open = start): Promise<never> {
   const started = checkedForStart(load());
   const { config, origins, warnings } = started;
-  const { level } = config.log;
   const isInteractive = process.stderr.isTTY && origins.get("log.format")?.source === "default";
   const format = isInteractive ? "pretty" : config.log.format;
   const { logger, setLevel } = pinoLogger({
-    level,
+    level: config.log.level,
     format: format === "pretty" ? await prettyFormat({ colors: process.stderr.isTTY }) : undefined,
   });
   exitOnUncaughtError(logger);
@@ -68,6 +67,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
       await server.reload(next);
       setLevel(next.log.level);
     },
+    reloadTokens: (current) => server.reloadTokens(current),
   });
   server.reportProblems?.(() => reloader.problems());
   process.on("SIGHUP", () => void reloader.reload());

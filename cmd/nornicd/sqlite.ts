@@ -60,6 +60,7 @@ export async function startSqlite(
         },
       );
     },
+    reloadTokens: () => true,
     close: () => node.close(),
   };
 }

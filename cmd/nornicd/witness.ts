@@ -3,7 +3,7 @@ import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
 import { PROBLEMS } from "../../pkg/admin/http/problem.js";
 import { problemsBody } from "../../pkg/admin/http/routes/health-body.js";
 import { Access } from "../../pkg/admin/listeners/access.js";
-import { authenticationOf } from "../../pkg/admin/listeners/authentication.js";
+import { authenticationOf, reloadTokens } from "../../pkg/admin/listeners/authentication.js";
 import { clientTlsOf, renewedClientTls } from "../../pkg/admin/listeners/client-tls.js";
 import { HttpPort } from "../../pkg/admin/listeners/http-port.js";
 import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
@@ -53,7 +53,7 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       clock: systemClock,
       timers: systemTimers,
     };
-    const authentication = authenticationOf(config);
+    const authentication = authenticationOf(config, ["http"]);
     const access = new Access(
       { ...deps, ...originPolicyOf(config), nodeId: witness.nodeId, authentication },
       "http",
@@ -85,13 +85,14 @@ export async function startWitness(config: Config, logger: Logger): Promise<Runn
       failed: witness.failed,
       reload: async (next) => {
         const renewed = renewedClientTls(next, tls);
-        const policy = authenticationOf(next);
+        const policy = authenticationOf(next, ["http"], config);
         await witness.renew(next);
-        access.reload(policy);
+        access.authenticator.reload(policy);
         port?.reloadTls(renewed);
         tls = renewed;
         gauges.readCertificates(next);
       },
+      reloadTokens: (next) => reloadTokens(access.authenticator, next),
       reportProblems: (source) => {
         pages.problems = source;
       },
@@ -129,7 +130,7 @@ async function serve(
   response.end(isText ? body : JSON.stringify(body));
 }
 
-/** As on a database node, metrics require credentials if authentication is configured. */
+/** As on a database node, metrics are subject to authentication. */
 async function pageOf(
   { witness, metricsText, access, problems }: Pages,
   request: IncomingMessage,

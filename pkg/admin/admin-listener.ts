@@ -10,7 +10,7 @@ import { clusterDeps } from "./cluster-deps.js";
 import { FrontEndAddresses } from "./front-end-addresses.js";
 import type { AdminExtension } from "./http/admin-server.js";
 import type { HttpServer } from "./http/listener.js";
-import { authenticationOf } from "./listeners/authentication.js";
+import { authenticationOf, reloadTokens } from "./listeners/authentication.js";
 import { clientTlsOf, renewedClientTls } from "./listeners/client-tls.js";
 import { listenAdmin } from "./listeners/listen-http.js";
 import { RequestMemory } from "./memory/request-memory.js";
@@ -42,14 +42,18 @@ export interface AdminListener {
   onStarted(): void;
   /** Reads and validates the tokens and the certificate. The returned function applies them. */
   prepareReload(): () => void;
+  /** Applies the tokens file alone. @returns whether it is valid */
+  reloadTokens(): boolean;
   /** Idempotent. */
   close(): Promise<void>;
 }
 
-/** Opens the admin listener of a replicator that runs without the database's server. */
+/**
+ * Opens the admin listener of a replicator that runs without the database's server. Without an
+ * address, only the socket in the data directory is served.
+ */
 export async function openAdminListener(node: AdminListenerDeps): Promise<AdminListener> {
-  const { config, nodeId, replicator, logger } = node;
-  // Without an address, only the socket in the data directory is served.
+  const { config, nodeId, replicator, logger, history } = node;
   const hasAddress = config.admin !== undefined;
   let tls = hasAddress ? clientTlsOf(config) : undefined;
   const monitoring = new Monitoring();
@@ -60,8 +64,8 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
     storage: node.stateMachine,
     ...node.files,
     ...clusterDeps(config, replicator),
-    authentication: hasAddress ? authenticationOf(config) : ({ kind: "none" } as const),
-    history: node.history,
+    authentication: hasAddress ? authenticationOf(config, ["admin"]) : ({ kind: "none" } as const),
+    history,
     memory: requestMemory(),
     clock: systemClock,
     timers: systemTimers,
@@ -97,7 +101,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
           addresses.start({ http: http?.advertisedUrl ?? null, bolt: null });
       },
       prepareReload() {
-        const policy = authenticationOf(config);
+        const policy = authenticationOf(config, ["admin"]);
         const renewed = renewedClientTls(config, tls);
         return () => {
           service.authenticator.reload(policy);
@@ -106,6 +110,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
           monitor.gauges.readCertificates(config);
         };
       },
+      reloadTokens: () => reloadTokens(service.authenticator, config),
       close: once(async () => {
         release();
         await http?.close();

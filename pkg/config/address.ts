@@ -51,9 +51,10 @@ export function isWildcard(host: string): boolean {
   return host === "0.0.0.0" || /^[0:]*$/.test(host);
 }
 
+/** Includes the IPv4-mapped form, `::ffff:127.0.0.1`. */
 export function isLoopback(host: string): boolean {
   if (host.toLowerCase() === "localhost" || /^127\.\d+\.\d+\.\d+$/.test(host)) return true;
   return host.includes(":") && URL.canParse(`http://[${host}]`)
-    ? new URL(`http://[${host}]`).hostname === "[::1]"
+    ? /^\[::(1|ffff:7f\w\w:\w+)\]$/.test(new URL(`http://[${host}]`).hostname)
     : false;
 }

@@ -217,6 +217,8 @@ export interface Config {
   readonly sql: EndpointConfig;
   readonly clientTls: ClientTlsConfig;
   readonly auth: Auth;
+  /** True if `auth` is set to `none`, and not merely unset: clients then need no credentials. */
+  readonly isAuthDisabled?: boolean | undefined;
   readonly authTokensFile: string | null;
   readonly importDir: string | null;
   /** The memory budget; 0 for none. If absent, `nornicd` uses the limit of its container. */
@@ -374,7 +376,8 @@ function fromValues(v: Values, derived: Derived): Config {
       keyFile: v["tls.key_file"],
       minVersion: v["tls.min_version"],
     },
-    auth: v.auth,
+    auth: v.auth ?? { kind: "none" },
+    isAuthDisabled: v.auth?.kind === "none",
     authTokensFile: v.auth_tokens_file,
     importDir: v.import_dir,
     memoryBytes: v.memory_bytes ?? undefined,

@@ -421,6 +421,58 @@ describe("loadConfig", () => {
     expect(warningsOf({})).toBe("");
   });
 
+  it.each(["HTTP", "BOLT", "SQL", "ADMIN", "HRANA"])(
+    "CF-32 the %s listener opens off loopback only with credentials, or if none may open it",
+    (listener) => {
+      const variable = `NORNICDB_${listener}_ADDR`;
+      const at = (host: string, more = {}) =>
+        sentences({ NORNICDB_SQL_ENABLED: "true", [variable]: `${host}:9`, ...more });
+      const refusal = `${variable}: would accept remote connections without authentication`;
+      for (const host of ["", "[::]", "db.example", "[::ffff:0.0.0.0]"]) {
+        expect(at(host)).toContain(refusal);
+        expect(at(host, { NORNICDB_AUTH: "u:p" })).toBe("");
+        expect(at(host, { NORNICDB_AUTH_TOKENS_FILE: "/t" })).toBe("");
+        const isClosed = listener === "ADMIN" || listener === "HRANA";
+        expect(at(host, { NORNICDB_AUTH: "none" }).includes(refusal)).toBe(isClosed);
+      }
+      for (const host of ["localhost", "127.0.0.2", "[::1]", "[::ffff:127.0.0.1]"])
+        expect(at(host)).toBe("");
+    },
+  );
+
+  it("CF-33 refuses a variable that nothing has expanded, and names the remedy", () => {
+    const saidOf = (text: string) => renderProblems(problemsOf({ file: { path: "n.yaml", text } }));
+    const braced = (name: string) => `$\{${name}}`;
+    expect(saidOf(`auth: admin:${braced("ADMIN_PASSWORD")}`)).toBe(
+      "n.yaml:1 auth: refers to a variable, but the file expands no variables; set NORNICDB_AUTH in the environment, or use auth_tokens_file",
+    );
+    const name = "A_LONG_NAME_OF_SOME_VARIABLE_OF_OURS";
+    const forms = [braced(name), braced(`${name}:-x`), `$${name}`, `$(${name})`, `%${name}%`];
+    for (const form of [...forms, `{{ ${name} }}`]) {
+      for (const [setting, value] of [
+        ["auth", `admin:${form}`],
+        ["cluster.secret", form],
+        ["cluster.ha.arbiter_auth", `etcd:${form}`],
+        ["backup.encryption_key", form],
+        ["backup.s3.secret_access_key", form],
+        ["backup.url", `s3://bucket/${form}/db`],
+        ["data_dir", `/var/lib/${form}/data`],
+        ["files", `/uploads,/srv/${form}`],
+      ] as const) {
+        const text = setting
+          .split(".")
+          .reduceRight((inner, key) => `{${key}: ${inner}}`, `"${value}"`);
+        expect(saidOf(text), text).toContain(`${setting}: refers to a variable, but the file`);
+        expect(sentences({ [environmentName(setting)]: value })).toContain("was not expanded");
+      }
+    }
+    for (const password of ["pa$$word", "$ecret", "x$HOME", "$2b$10$Abc", "100%SURE%"])
+      expect(saidOf(`auth: admin:${password}`)).toBe("");
+    for (const path of ["./$NAME", "/mnt/c$/data", "/srv/$Recycle.Bin"])
+      expect(saidOf(`data_dir: ${path}`)).toBe("");
+    expect(saidOf("backup: {url: 'file:///caf%C3%A9%EF%BB%BF'}")).toBe("");
+  });
+
   it("a tokens file counts as authentication, and makes a password ineffective", () => {
     const env = { NORNICDB_HTTP_ADDR: "0.0.0.0:7474", NORNICDB_AUTH_TOKENS_FILE: "/t" };
     const warningsOf = (more: Record<string, string>) =>

@@ -6,6 +6,7 @@ import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
 import { whyNoEffect } from "./no-effect.js";
 import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.js";
+import { hasPlaceholder } from "./placeholders.js";
 import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.js";
 import { readYaml } from "./read-yaml.js";
 import { advertisedAddress, checkRules } from "./rules.js";
@@ -318,11 +319,16 @@ function parseAll({ given, problems }: Sources): Parsed {
     origins.set(name, source?.origin ?? { source: "default", detail: "default" });
     values[name] = setting.default === null ? null : parseText(setting.default, name);
     if (!source) continue;
+    const unexpanded = unexpandedVariable(name, source);
+    if (unexpanded !== undefined) {
+      invalid.add(name);
+      problems.push(unexpanded);
+    }
     try {
       values[name] = reader.get(name).asSetting(name);
     } catch {
       invalid.add(name);
-      problems.push(badValue(name, source));
+      if (unexpanded === undefined) problems.push(badValue(name, source));
     }
   }
   const parsed = values as unknown as Values;
@@ -355,6 +361,20 @@ function parseText(text: string, name: SettingName): unknown {
   const value = kind.parse(text.trim());
   if (value === undefined) throw new RangeError(`must be ${kind.allowed}`);
   return value;
+}
+
+/** Rule CF-33. A shell or a program has already expanded what it meant to in a flag or an option. */
+function unexpandedVariable(name: SettingName, { text, origin }: RawValue): Problem | undefined {
+  const { kind, secret = false } = settingOf(name);
+  const isLiteral = !secret && (origin.source === "flag" || origin.source === "option");
+  if (isLiteral || !hasPlaceholder(text.trim(), secret)) return undefined;
+  const fileSetting = name === "auth" ? "auth_tokens_file" : `${name}_file`;
+  const orFile = isSettingName(fileSetting) ? `, or use ${fileSetting}` : "";
+  const sentence =
+    origin.source === "file"
+      ? `refers to a variable, but the file expands no variables; set ${environmentName(name)} in the environment${orFile}`
+      : `refers to a variable that was not expanded; set the value itself${orFile}`;
+  return problemOf(origin.detail, sentence, { given: redact(name, text), allowed: kind.allowed });
 }
 
 function badValue(name: SettingName, source: RawValue): Problem {

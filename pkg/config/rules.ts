@@ -1,4 +1,5 @@
 import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.js";
+import { type ClientListener, EXPOSED, exposureRemedy } from "./exposure.js";
 import type { SettingName, Values } from "./settings.js";
 import { environmentName as name, settingOf } from "./settings.js";
 
@@ -97,6 +98,18 @@ function checkWitness(v: Values, report: Report): void {
   checkReachability(v, report);
 }
 
+function checkExposure(
+  v: Values,
+  listener: ClientListener,
+  address: HostPort,
+  report: Report,
+): void {
+  const hasCredentials = v.auth?.kind === "password" || v.auth_tokens_file !== null;
+  const protection = hasCredentials ? "credentials" : v.auth === null ? "default" : "disabled";
+  const remedy = exposureRemedy(listener, address, protection);
+  if (remedy !== undefined) report(`${listener}.addr`, `${EXPOSED}; ${remedy}`);
+}
+
 function checkFrontends(v: Values, report: Report): void {
   const seen = new Map<SettingName, HostPort>();
   if (v.witness || v["cluster.mode"] !== "standalone") {
@@ -106,11 +119,7 @@ function checkFrontends(v: Values, report: Report): void {
     if (!v[`${program}.enabled`]) continue;
     const setting = `${program}.addr` as const;
     const address = v[setting];
-    const isOpen = v.auth.kind === "none" && v.auth_tokens_file === null;
-    if (isOpen && !isLoopback(address.host)) {
-      const remedy = `set ${name("auth")} to user:password or listen on 127.0.0.1`;
-      report(setting, `accepts remote connections without authentication; ${remedy}`, true);
-    }
+    if (!v.witness || program === "http") checkExposure(v, program, address, report);
     const advertise = v[`${program}.advertise_addr`];
     if (advertise && isWildcard(advertise.host)) {
       report(
@@ -137,26 +146,20 @@ function checkAdmin(v: Values, report: Report): void {
       "admin.addr",
       `does not apply to a witness, which serves its health on ${name("http.addr")}; unset it`,
     );
-  } else if (v.auth.kind === "none" && v.auth_tokens_file === null && !isLoopback(address.host)) {
-    const remedy = `set ${name("auth")} or ${name("auth_tokens_file")}, or listen on 127.0.0.1`;
-    report("admin.addr", `would accept remote connections without authentication; ${remedy}`);
   } else if (v["cluster.mode"] !== "standalone" && overlap(address, v["cluster.bind_addr"])) {
     report(
       "admin.addr",
       `conflicts with the address of ${name("cluster.bind_addr")}; use different addresses`,
     );
   }
+  if (address !== null && !v.witness) checkExposure(v, "admin", address, report);
 }
 
 function checkHrana(v: Values, report: Report): void {
   const address = v["hrana.addr"];
   if (address === null) return;
-  if (v.witness) {
-    report("hrana.addr", "has no effect on a witness: set it on the nodes", true);
-  } else if (v.auth.kind === "none" && v.auth_tokens_file === null && !isLoopback(address.host)) {
-    const remedy = `set ${name("auth")} or ${name("auth_tokens_file")}, or listen on 127.0.0.1`;
-    report("hrana.addr", `would accept remote connections without authentication; ${remedy}`);
-  }
+  if (v.witness) report("hrana.addr", "has no effect on a witness: set it on the nodes", true);
+  else checkExposure(v, "hrana", address, report);
 }
 
 /** Whether two listeners would conflict. Port 0 never does. */
@@ -172,7 +175,7 @@ function addressKey({ host, port }: HostPort): string {
 }
 
 function checkSecrets(v: Values, report: Report): void {
-  if (v.auth.kind !== "none" && v.auth_tokens_file !== null) {
+  if (v.auth !== null && v.auth_tokens_file !== null) {
     const other = name("auth_tokens_file");
     report(
       "auth",

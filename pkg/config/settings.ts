@@ -109,14 +109,10 @@ export const SETTINGS = {
     "15m",
     "Interval between scrubs, which check all stored data for corruption.",
   ),
-  auth: setting(
+  auth: optional(
     auth,
-    "none",
-    "Requires authentication for HTTP, Bolt, SQL and Hrana, and defines an administrator: `none` or `user:password`.",
-    {
-      secret: true,
-      live: true,
-    },
+    "`user:password` defines an administrator, and requires credentials from every client. `none` admits everyone. If unset, only the node's system user and root need no credentials.",
+    { secret: true, live: true },
   ),
   auth_tokens_file: optional(path, "File with one bearer token and its permissions per line.", {
     live: true,

@@ -1,7 +1,7 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import { WebSocketServer } from "ws";
-import type { AuthenticationPolicy } from "../admin/auth/authentication.js";
+import type { AuthenticationPolicy, Authenticator } from "../admin/auth/authentication.js";
 import { Access, type AccessDeps } from "../admin/listeners/access.js";
 import type { ClientTls } from "../admin/listeners/client-tls.js";
 import { HttpPort } from "../admin/listeners/http-port.js";
@@ -75,6 +75,10 @@ export class HranaServer {
     );
   }
 
+  get authenticator(): Authenticator {
+    return this.#context.access.authenticator;
+  }
+
   /** What the clients hold at present. */
   get usage(): { readonly bytes: number; readonly streams: number } {
     return { bytes: this.#context.usedBytes, streams: this.streams.all.size };
@@ -96,7 +100,7 @@ export class HranaServer {
   /** Closes the streams of revoked credentials. The certificate affects only new connections. */
   reload(authentication: AuthenticationPolicy, tls: ClientTls | undefined): void {
     this.#port.reloadTls(tls);
-    this.#context.access.reload(authentication);
+    this.authenticator.reload(authentication);
   }
 
   /**

@@ -111,11 +111,16 @@ export class NodeStartup {
     if (config.admin === undefined && !(hasServer && config.http.enabled))
       this.#stopHealthRequests = serveHealthRequests(config.cluster.dataDir, replicator, system);
     if (hasServer) return;
-    this.#watcher = watchSecretFiles(config, { ...system, logger, digests }, async () => {
-      const apply = this.#admin?.prepareReload();
-      if (config.mode !== "standalone") await replicator.renew(toPeerCredentials(config));
-      apply?.();
-    });
+    const reloadTokens = (): boolean => this.#admin?.reloadTokens() ?? true;
+    this.#watcher = watchSecretFiles(
+      config,
+      { ...system, logger, digests, reloadTokens },
+      async () => {
+        const apply = this.#admin?.prepareReload();
+        if (config.mode !== "standalone") await replicator.renew(toPeerCredentials(config));
+        apply?.();
+      },
+    );
     reportStateProblems(replicator, this.#watcher.problems);
   }
 

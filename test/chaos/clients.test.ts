@@ -40,6 +40,7 @@ const SERVERS = {
     sqlPort: 5432,
     environment: (host: string) => ({
       NORNICDB_HTTP_ADDR: `0.0.0.0:${NODE_PORT}`,
+      NORNICDB_AUTH: "none",
       NORNICDB_BOLT_ENABLED: "true",
       NORNICDB_BOLT_ADDR: `${host}:7687`,
       NORNICDB_BOLT_RECEIVE_TIMEOUT: BOLT_RECEIVE_TIMEOUT,

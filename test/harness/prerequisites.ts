@@ -8,6 +8,7 @@
 
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { networkInterfaces } from "node:os";
 import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
 import { ROOT } from "./nornicd.js";
@@ -101,6 +102,13 @@ const PREREQUISITES = {
   "node-24": nodeVersion("24"),
   "node-26": nodeVersion("26"),
   linux: { description: "Linux", isMet: () => process.platform === "linux" },
+  ipv6: {
+    description: "IPv6 on the loopback interface",
+    isMet: () =>
+      Object.values(networkInterfaces())
+        .flat()
+        .some((one) => one?.address === "::1"),
+  },
   root: { description: "root", isMet: () => process.getuid?.() === 0 },
   // Root in an unprivileged container has neither.
   namespaces: {

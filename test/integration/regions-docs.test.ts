@@ -26,6 +26,7 @@ const page = new Runbook(PAGE, {
     {
       environment: {
         ...Object.fromEntries(running()),
+        NORNICDB_TOKEN: "token-of-the-operator",
         ...(text.includes("# on asia1") ? regions.environment("asia1") : {}),
       },
       substitutions: [["/etc/nornic/nornicd.yaml", SETTINGS]],

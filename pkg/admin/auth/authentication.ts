@@ -1,11 +1,19 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { type Awaitable, andThen, invariant } from "../../base/index.js";
+import { hasPlaceholder } from "../../config/placeholders.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
 import { invalid } from "../invalid-field.js";
 import { ANONYMOUS, type AuditEntry, type AuditLog, type Origin } from "./audit-log.js";
 import { Grant } from "./grant.js";
-import { accessError, includesRole, type Principal, ROLES, type Role } from "./principal.js";
+import {
+  accessError,
+  includesRole,
+  type Peer,
+  type Principal,
+  ROLES,
+  type Role,
+} from "./principal.js";
 import {
   provenKeys,
   recoverStoredKey,
@@ -72,7 +80,10 @@ function sha256(text: string): Buffer {
 }
 
 export type AuthenticationPolicy =
+  /** Every client without credentials is an administrator. */
   | { readonly kind: "none" }
+  /** Only the node's system user and root are, and only while no stored user is an administrator. */
+  | { readonly kind: "owner" }
   | {
       readonly kind: "password";
       readonly user: string;
@@ -130,12 +141,10 @@ export function parsePasswordPolicy(text: string, salts?: ScramSalts): Authentic
  * @throws ReplicationError `INVALID`, naming the line but never the token
  */
 export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPolicy {
-  const tokens: ParsedToken[] = [];
-  for (const [at, line] of text.split(/\r?\n/).entries()) {
-    const words = line.replace(/(^|\s)#.*$/, "").trim();
-    if (words === "") continue;
-    tokens.push(parseTokenLine(words.split(/\s+/), at + 1));
-  }
+  const lines = parseTokenLines(text);
+  const error = lines.find((line) => line instanceof ReplicationError);
+  if (error !== undefined) throw error;
+  const tokens = lines.filter(isToken);
   if (tokens.length === 0 || tokens.length > TOKENS_MAX) {
     throw new ReplicationError("INVALID", `tokens file: must contain 1 to ${TOKENS_MAX} tokens`, {
       field: "tokens",
@@ -149,6 +158,33 @@ export function parseTokens(text: string, salts?: ScramSalts): AuthenticationPol
 }
 
 type ParsedToken = TokenEntry & { readonly text?: string | undefined };
+type TokenLine = ParsedToken | ReplicationError;
+
+const isToken = (line: TokenLine): line is ParsedToken => !(line instanceof ReplicationError);
+
+function parseTokenLines(text: string): readonly TokenLine[] {
+  return text.split(/\r?\n/).flatMap((line, at) => {
+    const words = line.replace(/(^|\s)#.*$/, "").trim();
+    return words === "" ? [] : parseTokenLine(words.split(/\s+/), at + 1);
+  });
+}
+
+/**
+ * Removes the tokens whose lines an invalid tokens file no longer has. A token that has lost one of
+ * several lines is removed too, because another line could give it a higher role.
+ */
+export function retainTokens(policy: AuthenticationPolicy, text: string): AuthenticationPolicy {
+  if (policy.kind !== "tokens") return policy;
+  const lines = parseTokenLines(text).filter(isToken);
+  const lost = policy.tokens.filter(
+    ({ name, role, token }) =>
+      !lines.some((line) => line.name === name && line.role === role && line.token.equals(token)),
+  );
+  const isKept = ({ token }: Pick<TokenEntry, "token">) =>
+    !lost.some((entry) => entry.token.equals(token));
+  // The verifiers may stay, because `isValid` checks each proof against the tokens.
+  return { ...policy, tokens: policy.tokens.filter(isKept) };
+}
 
 /**
  * Derives the SCRAM verifiers for each token name. A name whose token is stored only as a hash gets
@@ -165,7 +201,7 @@ function keysOfTokens(tokens: readonly ParsedToken[], salts: ScramSalts): Scram[
   return keys;
 }
 
-function parseTokenLine(words: readonly string[], line: number): ParsedToken {
+function parseTokenLine(words: readonly string[], line: number): TokenLine {
   const [role, name, token, ...rest] = words;
   const invalidLine = (what: string) =>
     new ReplicationError("INVALID", `tokens file, line ${line}: ${what}`, {
@@ -173,17 +209,19 @@ function parseTokenLine(words: readonly string[], line: number): ParsedToken {
       hint: "write: ROLE NAME TOKEN, with ROLE one of monitor, read, write, admin, backup",
     });
   if (!ROLES.includes(role as Role))
-    throw invalidLine("the role is not monitor, read, write, admin or backup");
+    return invalidLine("the role is not monitor, read, write, admin or backup");
   if (name === undefined || token === undefined || rest.length > 0)
-    throw invalidLine("expected three fields");
+    return invalidLine("expected three fields");
   if (QUOTED.test(name) || QUOTED.test(token))
-    throw invalidLine("quotes would be part of the token or name");
+    return invalidLine("quotes would be part of the token or name");
+  if (hasPlaceholder(token, true))
+    return invalidLine("the token refers to a variable, but the file expands no variables");
   if (token.startsWith("sha256:")) {
-    if (!/^sha256:[0-9a-fA-F]{64}$/.test(token)) throw invalidLine("sha256: takes 64 hex digits");
+    if (!/^sha256:[0-9a-fA-F]{64}$/.test(token)) return invalidLine("sha256: takes 64 hex digits");
     return { name, role: role as Role, token: SecretDigest.ofHex(token.slice(7)) };
   }
   if (token.length < TOKEN_CHARS_MIN)
-    throw invalidLine(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
+    return invalidLine(`a token must have at least ${TOKEN_CHARS_MIN} characters`);
   return { name, role: role as Role, token: SecretDigest.of(token), text: token };
 }
 
@@ -201,10 +239,7 @@ interface UsedCredential extends TokenEntry {
  * name and the same or a higher role.
  */
 function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method): boolean {
-  if (policy.kind === "none") return false;
-  if (policy.kind === "password")
-    return policy.user === used.name && policy.password.equals(used.token);
-  const entries = policy.tokens.filter(({ token }) => token.equals(used.token));
+  const entries = entriesOf(policy).filter(({ token }) => token.equals(used.token));
   const entry =
     method === "scram" ? entries.find(({ name }) => name === used.name) : entries.at(-1);
   return entry?.name === used.name && includesRole(entry.role, used.role);
@@ -212,10 +247,13 @@ function isValid(policy: AuthenticationPolicy, used: TokenEntry, method: Method)
 
 function entriesOf(policy: AuthenticationPolicy): readonly TokenEntry[] {
   if (policy.kind === "tokens") return policy.tokens;
-  return policy.kind === "none"
-    ? []
-    : [{ name: policy.user, role: "admin", token: policy.password }];
+  return policy.kind === "password"
+    ? [{ name: policy.user, role: "admin", token: policy.password }]
+    : [];
 }
+
+const hasCredentials = (policy: AuthenticationPolicy) =>
+  policy.kind === "password" || policy.kind === "tokens";
 
 /** In the audit log. A name that no user has may be a password that was typed in the wrong field. */
 const UNKNOWN_NAME = "(unknown)";
@@ -251,10 +289,9 @@ export class Authenticator {
    */
   readonly #used = new Map<string, readonly UsedCredential[]>();
   readonly #grants = new WeakMap<Principal, Grant>();
-  /** The principal of the clients without credentials while authentication is off. */
+  /** The principal of the clients that are admitted without credentials. */
   #anonymous = this.#newPrincipal(ANONYMOUS, "admin");
   readonly #unchecked = new UncheckedNames();
-  #hasWarned = false;
 
   constructor(policy: AuthenticationPolicy, clock: Clock, deps: AuthenticatorDeps = {}) {
     const { logger = silentLogger, directory } = deps;
@@ -273,32 +310,29 @@ export class Authenticator {
   }
 
   #onUsersChanged(): void {
-    if (this.required || !this.#users?.haveExisted) return;
-    const { directory, logger } = this.#deps;
+    if (this.required) this.#revokeAnonymous();
+    if (!this.#users?.haveExisted) return;
+    const { directory } = this.#deps;
     for (const principal of this.#unchecked.remove((name) => directory?.hasKnown(name) === true))
       this.grantOf(principal).revoke("the server now has users, and checks credentials");
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    const message =
-      "This database has had users, but a client without credentials is an administrator. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node";
-    logger?.log("warn", "authentication_off", message);
+  }
+
+  #revokeAnonymous(): void {
+    const anonymous = this.#anonymous;
+    this.#anonymous = this.#newPrincipal(ANONYMOUS, "admin");
+    for (const principal of [anonymous, ...this.#unchecked.remove(() => true)])
+      this.grantOf(principal).revoke("the server now requires authentication");
   }
 
   /**
    * Replaces the policy, and revokes the grant of each credential that was removed, changed, renamed
-   * or given a lower role. A policy that requires authentication revokes anonymous access.
+   * or given a lower role. A stricter policy revokes anonymous access.
    */
   reload(policy: AuthenticationPolicy): void {
+    if (this.#policy.kind === "none" && policy.kind !== "none") this.#revokeAnonymous();
     this.#policy = policy;
     this.#knownGood.clear();
     this.#users?.reconcile();
-    if (this.required) {
-      const anonymous = this.#anonymous;
-      this.#anonymous = this.#newPrincipal(anonymous.name, "admin");
-      for (const principal of [anonymous, ...this.#unchecked.remove(() => true)])
-        this.grantOf(principal).revoke("the server now requires authentication");
-      this.#hasWarned = false;
-    }
     this.#onUsersChanged();
     for (const [name, all] of this.#used) {
       const valid = all.filter((used) => isValid(policy, used, used.method));
@@ -319,8 +353,23 @@ export class Authenticator {
     return grant;
   }
 
+  get policy(): AuthenticationPolicy {
+    return this.#policy;
+  }
+
+  /** Whether every client needs credentials. Corrupt users could hide an administrator. */
   get required(): boolean {
-    return this.#policy.kind !== "none";
+    if (this.#policy.kind !== "owner") return this.#policy.kind !== "none";
+    const { directory } = this.#deps;
+    return directory?.hasAdministrator === true || directory?.failure !== undefined;
+  }
+
+  /** Whether this client needs no credentials. Only the first call for a connection is asynchronous. */
+  admitsAnonymous(peer: Peer | undefined): Awaitable<boolean> {
+    if (this.#policy.kind !== "owner" || this.required) return !this.required;
+    return andThen(peer?.isOwner() ?? false, (isOwner) =>
+      isOwner ? andThen(this.#deps.directory?.initialize(), () => !this.required) : false,
+    );
   }
 
   /** Whether `NORNICDB_AUTH` or the tokens file defines the name. It then hides a stored user. */
@@ -345,14 +394,14 @@ export class Authenticator {
   }
 
   /** Like `authenticate`, and records a failure in the audit log. */
-  signIn(credentials: Credentials, origin: Origin): Awaitable<Principal> {
+  signIn(credentials: Credentials, origin: Origin, peer?: Peer): Awaitable<Principal> {
     // Browsers and the console first try without credentials.
-    if (credentials.kind === "none") return this.authenticate(credentials, "");
+    if (credentials.kind === "none") return this.authenticate(credentials, "", peer);
     const fail = (error: unknown): never => {
       throw this.#signInFailure(nameOf(credentials), origin, error);
     };
     try {
-      const principal = this.authenticate(credentials, origin.address ?? "");
+      const principal = this.authenticate(credentials, origin.address ?? "", peer);
       return principal instanceof Promise ? principal.catch(fail) : principal;
     } catch (error) {
       return fail(error);
@@ -367,28 +416,41 @@ export class Authenticator {
     const entry = { ...origin, actor, action: "sign in", target: nodeId };
     audit?.failed({ ...entry, event: "sign_in_failed" }, error);
     const isWrong = error instanceof ReplicationError && error.code === "UNAUTHENTICATED";
-    if (this.required || !isWrong) return error;
+    if (this.required || !isWrong || !this.#users?.haveExisted) return error;
     return new ReplicationError(error.code, `${error.message}: ${USERS_HINT}`);
   }
 
   /**
-   * Verifies credentials and returns their principal. Only the first use of a name or of a stored
-   * user's password, and a wrong password, are asynchronous. Without authentication a client is
-   * anonymous if it sends no credentials, or if there has never been a user.
+   * Verifies credentials and returns their principal. Only the first use of a connection, a name or a
+   * stored user's password, and a wrong password, are asynchronous. A client that needs no credentials
+   * is anonymous if it sends none, or if there has never been a user.
    * @param source - the client address, for rate limiting
    * @throws ReplicationError `UNAUTHENTICATED`; `OVERLOADED` after too many failures from `source`
    */
-  authenticate(credentials: Credentials, source: string): Awaitable<Principal> {
+  authenticate(credentials: Credentials, source: string, peer?: Peer): Awaitable<Principal> {
     const users = this.#users;
-    if (this.#policy.kind === "none") {
-      if (users === undefined || credentials.kind === "none" || isBlank(credentials))
-        return this.#anonymous;
-      if (!users.haveExisted) {
-        const name = nameOf(credentials);
-        const admit = () => this.authenticate(credentials, source);
-        return this.#unchecked.get(name) ?? this.#addUnchecked(name).then(admit);
-      }
-    }
+    const isUnnamed = users === undefined || credentials.kind === "none" || isBlank(credentials);
+    if (this.required || (!isUnnamed && users.haveExisted))
+      return this.#verify(credentials, source);
+    const policy = this.#policy;
+    const retry = () => this.authenticate(credentials, source, peer);
+    return andThen(this.admitsAnonymous(peer), (isAdmitted) => {
+      const isOutdated = this.required || this.#policy !== policy;
+      if (isOutdated || (!isUnnamed && users.haveExisted)) return retry();
+      if (isAdmitted && isUnnamed) return this.#anonymous;
+      if (isUnnamed) throw notOwner();
+      const name = nameOf(credentials);
+      const known = this.#unchecked.get(name);
+      if (known === undefined) return this.#addUnchecked(name).then(retry);
+      if (!isAdmitted) throw notOwner();
+      return known;
+    });
+  }
+
+  #verify(credentials: Credentials, source: string): Awaitable<Principal> {
+    const users = this.#users;
+    const failure = this.#deps.directory?.failure;
+    if (failure !== undefined && this.#policy.kind === "owner") throw failure;
     if (credentials.kind === "none") {
       throw new ReplicationError(
         "UNAUTHENTICATED",
@@ -455,7 +517,7 @@ export class Authenticator {
   }
 
   #configuredChallenge(user: string): Challenge {
-    if (this.#policy.kind === "none") return "none";
+    if (!hasCredentials(this.#policy)) return "none";
     if (this.#policy.scram === undefined) return "password";
     const { salts, keys } = this.#policy.scram;
     const known = keys.get(user);
@@ -542,6 +604,13 @@ export class Authenticator {
     this.#grants.set(principal, new Grant());
     return principal;
   }
+}
+
+function notOwner(): ReplicationError {
+  const message =
+    "this node has no credentials configured, so it admits only its own system user and root";
+  const hint = "connect as that user, or set NORNICDB_AUTH=user:password on the node";
+  return new ReplicationError("UNAUTHENTICATED", `${message}: ${hint}`);
 }
 
 const nameOf = (credentials: Credentials): string | undefined =>

@@ -1,3 +1,4 @@
+import type { Awaitable } from "../../base/index.js";
 import { sh } from "../../base/shell.js";
 import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
 import { ReplicationError } from "../../replication/index.js";
@@ -17,6 +18,12 @@ export interface Principal {
   readonly role: Role | "none";
   /** Present for a user in the replicated state, who may hold any number of roles. */
   readonly stored?: { readonly roles: readonly Role[]; readonly changeRequired: boolean };
+}
+
+/** The process at the other end of a connection. */
+export interface Peer {
+  /** Whether it runs on this machine as the node's system user or root, who can read the node's files. */
+  isOwner(): Awaitable<boolean>;
 }
 
 export function includesRole(role: Role, required: Role): boolean {

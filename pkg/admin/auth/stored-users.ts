@@ -20,6 +20,10 @@ export interface UserSource {
   readonly mockKey: string | undefined;
   /** Set while the stored users are corrupt. */
   readonly failure: Error | undefined;
+  /** Whether a user has the role `admin`. */
+  readonly hasAdministrator: boolean;
+  /** Waits for the first load, which includes the leader's state if one is known. Never rejects. */
+  initialize(): Awaitable<void>;
   get(name: string): User | undefined;
   /** Whether the name is a user's, or has been since this node started. */
   hasKnown(name: string): boolean;

@@ -11,7 +11,7 @@ interface Admitted {
 }
 
 /**
- * The names that clients have sent to a node with neither authentication nor users. They are
+ * The names that clients have sent to a node with neither credentials nor users. They are
  * anonymous, but each name has its own principal, so that its connections can be closed.
  */
 export class UncheckedNames {

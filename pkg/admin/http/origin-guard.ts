@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { isIP, isIPv4 } from "node:net";
+import { isIP } from "node:net";
+import { isLoopback } from "../../config/address.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Authenticator } from "../auth/authentication.js";
 
@@ -40,7 +41,7 @@ export class OriginGuard {
     this.#hosts = new Set(hosts.map(normalizeHost));
     this.#checksEveryHost = allowedHosts.length > 0;
     const bracketed = listenHost.includes(":") ? `[${listenHost}]` : listenHost;
-    this.#isLoopbackListener = isLoopback(parseUrl(`http://${bracketed}`)?.hostname ?? "");
+    this.#isLoopbackListener = isLoopbackName(parseUrl(`http://${bracketed}`)?.hostname ?? "");
   }
 
   get hasOrigins(): boolean {
@@ -70,7 +71,7 @@ export class OriginGuard {
     if (url !== undefined && url.host !== "") {
       if (host !== undefined && url.host === parseUrl(`${url.protocol}//${host}`)?.host)
         return undefined;
-      if (!this.#authenticator.required && isLoopback(url.hostname)) return undefined;
+      if (!this.#authenticator.required && isLoopbackName(url.hostname)) return undefined;
     }
     return new ReplicationError("FORBIDDEN", `Origin ${quoted(origin)} is not an allowed origin`, {
       field: "origin",
@@ -116,10 +117,8 @@ export function isBrowserNavigation(headers: IncomingHttpHeaders): boolean {
 }
 
 /** @param hostname - in the canonical form of `URL` */
-function isLoopback(hostname: string): boolean {
-  const name = normalizeHost(hostname);
-  return name === "localhost" || name === "[::1]" || (isIPv4(name) && name.startsWith("127."));
-}
+const isLoopbackName = (hostname: string): boolean =>
+  isLoopback(normalizeHost(hostname).replace(/^\[|\]$/g, ""));
 
 const parseUrl = (text: string): URL | undefined =>
   URL.canParse(text) ? new URL(text) : undefined;

@@ -9,6 +9,7 @@ import type {
 import { type Awaitable, andThen } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { includesRole, type Principal, type Role } from "../auth/principal.js";
+import { peerOf } from "../listeners/peer.js";
 import type { Download } from "../memory/output-memory.js";
 import { redactJson } from "../monitoring/redaction.js";
 import { originOf } from "./audit.js";
@@ -143,10 +144,17 @@ const isDiagnostic = ({ role, method }: Route): boolean =>
 function redactForMonitors({ authenticator }: AdminContext): onSendHookHandler {
   return (request, reply, payload, done) => {
     const role = principalOf(request)?.role ?? "none";
-    const mayRead = !authenticator.required || (role !== "none" && includesRole(role, "read"));
+    const mayRead = role !== "none" && includesRole(role, "read");
     const isJson =
       typeof payload === "string" && String(reply.getHeader("content-type")).includes("json");
-    done(null, mayRead || !isJson ? payload : redactJson(payload));
+    if (mayRead || !isJson || authenticator.policy.kind === "none") return done(null, payload);
+    const redacted = redactJson(payload);
+    // Most health checks quote no data, and so need no lookup of the client's system user.
+    if (redacted === payload) return done(null, payload);
+    Promise.resolve(authenticator.admitsAnonymous(peerOf(request.raw.socket))).then(
+      (isAdmitted) => done(null, isAdmitted ? payload : redacted),
+      () => done(null, redacted),
+    );
   };
 }
 

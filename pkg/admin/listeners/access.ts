@@ -12,6 +12,7 @@ import type { Grant } from "../auth/grant.js";
 import type { Principal } from "../auth/principal.js";
 import { type ClientAddressOf, clientAddresses } from "../http/client-address.js";
 import { OriginGuard, type OriginPolicy } from "../http/origin-guard.js";
+import { peerOf } from "./peer.js";
 
 const NO_CREDENTIALS: Credentials = { kind: "none" };
 
@@ -43,26 +44,24 @@ export interface Client {
 /** Applies the node's origin check, authentication and roles on an HTTP listener. */
 export class Access {
   readonly guard: OriginGuard;
+  readonly authenticator: Authenticator;
   readonly #audit: AuditLog;
-  readonly #authenticator: Authenticator;
   readonly #addressOf: ClientAddressOf;
   readonly #protocol: string;
-  #hasPassword = false;
 
   constructor(deps: AccessDeps | SharedAccessDeps, protocol: "hrana" | "http") {
     this.#protocol = protocol;
     if ("service" in deps) {
       this.#audit = deps.service.audit;
-      this.#authenticator = deps.service.authenticator;
+      this.authenticator = deps.service.authenticator;
     } else {
       const { authentication, clock, logger, nodeId } = deps;
       const audit = new AuditLog(deps);
       this.#audit = audit;
-      this.#authenticator = new Authenticator(authentication, clock, { logger, audit, nodeId });
-      this.#hasPassword = authentication.kind === "password";
+      this.authenticator = new Authenticator(authentication, clock, { logger, audit, nodeId });
     }
     this.#addressOf = clientAddresses(deps.trustedProxies ?? []);
-    this.guard = new OriginGuard(deps, deps.address.host, this.#authenticator);
+    this.guard = new OriginGuard(deps, deps.address.host, this.authenticator);
   }
 
   /** For Hrana and WebSockets, which no preflight protects. It applies with authentication too. */
@@ -80,22 +79,24 @@ export class Access {
     request: IncomingMessage,
     given: Credentials = this.#credentialsOf(request),
   ): Awaitable<Principal> {
-    if (given.kind === "none") return this.#authenticator.authenticate(given, "");
-    const credentials = this.#hasPassword && this.#protocol === "hrana" ? toPassword(given) : given;
-    return this.#authenticator.signIn(credentials, this.originOf(request));
+    const peer = peerOf(request.socket);
+    if (given.kind === "none") return this.authenticator.authenticate(given, "", peer);
+    const isPassword = this.#protocol === "hrana" && this.authenticator.policy.kind === "password";
+    const credentials = isPassword ? toPassword(given) : given;
+    return this.authenticator.signIn(credentials, this.originOf(request), peer);
   }
 
   /** @param given - replaces the request's `Authorization` header */
   async signIn(request: IncomingMessage, given?: Credentials): Promise<Client> {
     const origin = this.originOf(request);
     const principal = await this.authenticate(request, given);
-    const client = { principal, origin, grant: this.#authenticator.grantOf(principal) };
+    const client = { principal, origin, grant: this.authenticator.grantOf(principal) };
     this.authorize(client, "read");
     return client;
   }
 
   authorize({ principal, origin }: Client, role: "read" | "write"): void {
-    this.#authenticator.authorize(principal, role, () => ({ ...origin, action: role }));
+    this.authenticator.authorize(principal, role, () => ({ ...origin, action: role }));
   }
 
   auditExport<T>({ principal, origin }: Client, run: () => Promise<T>): Promise<T> {
@@ -105,18 +106,12 @@ export class Access {
     );
   }
 
-  reload(authentication: AuthenticationPolicy): void {
-    this.#hasPassword = authentication.kind === "password";
-    this.#authenticator.reload(authentication);
-  }
-
   close(): void {
     this.#audit.close();
   }
 
   #credentialsOf({ headers: { authorization } }: IncomingMessage): Credentials {
-    if (this.#protocol === "http")
-      return toCredentials(authorization, this.#authenticator.required);
+    if (this.#protocol === "http") return toCredentials(authorization, this.authenticator.required);
     // The token of a libSQL client may be `user:password`, and so may contain spaces.
     const token = /^bearer (.+)/i.exec(authorization ?? "")?.[1];
     return token === undefined ? toCredentials(authorization, false) : { kind: "bearer", token };

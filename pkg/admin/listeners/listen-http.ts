@@ -1,6 +1,5 @@
-import { formatHostPort, isLoopback } from "../../config/address.js";
+import { formatHostPort } from "../../config/address.js";
 import type { Config } from "../../config/index.js";
-import { ReplicationError } from "../../replication/errors.js";
 import { explainAddressError } from "../../replication/listen-error.js";
 import { systemRandom } from "../../runtime/node/random.js";
 import { systemTimers } from "../../runtime/node/time.js";
@@ -55,20 +54,9 @@ export async function listenAdmin(
   deps: NodeDeps,
   extension?: AdminExtension,
 ): Promise<HttpListener | null> {
-  const listener = await listenHttp(config, "admin", deps, async (common) => {
-    // `loadConfig` checks this too, but a program can change the configuration that it returns.
-    if (!isLoopback(common.address.host) && !deps.service.authenticator.required) {
-      throw new ReplicationError(
-        "INVALID",
-        "the admin listener would accept remote connections without authentication",
-        {
-          field: "NORNICDB_ADMIN_ADDR",
-          hint: "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1",
-        },
-      );
-    }
-    return (await import("../http/admin-server.js")).createAdminServer(common, extension);
-  });
+  const listener = await listenHttp(config, "admin", deps, async (common) =>
+    (await import("../http/admin-server.js")).createAdminServer(common, extension),
+  );
   if (listener !== null)
     deps.logger.log("info", "admin_listening", "The admin listener is open", { url: listener.url });
   return listener;

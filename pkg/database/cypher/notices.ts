@@ -20,7 +20,6 @@ export interface Notice {
     | "CartesianProduct"
     | "UnavailableNode"
     | "NotSerializable"
-    | "NoAuthentication"
     | "ShadowedVariable"
     | "EmptyBatch"
     | "WriteBeforeBatches";

@@ -109,9 +109,9 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });
-  const watcher = watchSecretFiles(config, { logger, timers: systemTimers, digests }, () =>
-    server.reload(config),
-  );
+  const reloadTokens = (): boolean => server.reloadTokens(config);
+  const watching = { logger, timers: systemTimers, digests, reloadTokens };
+  const watcher = watchSecretFiles(config, watching, () => server.reload(config));
   server.reportProblems?.(watcher.problems);
   server.reportProblems?.(configFile.problems);
   const close = () => closeAllInOrder([() => watcher.close(), () => server.close(), ...afterClose]);

@@ -2,7 +2,7 @@ import { clusterDeps } from "../../admin/cluster-deps.js";
 import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
 import type { ListenerDeps } from "../../admin/http/listener.js";
 import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
-import { authenticationOf } from "../../admin/listeners/authentication.js";
+import { authenticationOf, reloadTokens } from "../../admin/listeners/authentication.js";
 import {
   type ClientTls,
   checkClientTls,
@@ -35,6 +35,8 @@ import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
 import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
 
+const LISTENERS = ["bolt", "sql", "http", "admin"] as const;
+
 /** A handle on a running database node or witness. */
 export interface RunningServer {
   readonly nodeId: NodeId;
@@ -53,6 +55,8 @@ export interface RunningServer {
    * @throws if any of them is invalid; nothing has changed then
    */
   reload(config: Config): Promise<void>;
+  /** Applies the tokens file alone. @returns whether it is valid */
+  reloadTokens(config: Config): boolean;
   /** Adds a source of problems to health. Absent if the node watches its secret files itself. */
   reportProblems?(source: ProblemSource): void;
   /** Closes the listeners, then replication, then storage. Idempotent. */
@@ -70,8 +74,7 @@ export async function startServer(
   parent: Logger,
   options: ServerOptions = {},
 ): Promise<RunningServer & Pick<Components, "replicator" | "service" | "queries" | "localSql">> {
-  const monitoring =
-    loaded.http.enabled || loaded.admin ? new (await loadMonitoring()).Monitoring() : null;
+  const monitoring = await monitoringOf(loaded);
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   let adminUrl: string | null = null;
@@ -99,8 +102,7 @@ export async function startServer(
     if (bolt !== null) opened.push(() => bolt.close());
     const sql = config.sql.enabled ? await listenSql(config, { ...components, logger, tls }) : null;
     if (sql !== null) opened.push(() => sql.close());
-    const urls = { boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
-    const served = { ...components, ...urls };
+    const served = { ...components, boltUrl: bolt?.url ?? null, sqlUrl: sql?.url ?? null };
     const { http, admin } = await startHttp(config, served, { logger, tls }, opened);
     adminUrl = admin?.url ?? null;
     await node.start();
@@ -118,7 +120,7 @@ export async function startServer(
       clusterAddress: isClustered ? formatHostPort(config.cluster.advertise) : null,
       reload: async (next) => {
         const renewed = tls && renewedClientTls(next, tls);
-        const policy = servesClients(config) ? authenticationOf(next) : undefined;
+        const policy = servesClients(config) && authenticationOf(next, LISTENERS, config);
         if (isClustered) await replicator.renew(toPeerCredentials(next));
         if (policy) components.service.authenticator.reload(policy);
         if (renewed !== undefined)
@@ -126,6 +128,7 @@ export async function startServer(
         tls = renewed ?? tls;
         components.monitor?.gauges.readCertificates(next);
       },
+      reloadTokens: (next) => reloadTokens(components.service.authenticator, next),
       reportProblems: (source) => reportStateProblems(replicator, source),
       close,
     };
@@ -143,7 +146,7 @@ function servesClients({ bolt, sql, http, admin }: Config): boolean {
 
 function checkCredentials(config: Config): void {
   if (!servesClients(config)) return;
-  authenticationOf(config);
+  authenticationOf(config, LISTENERS);
   const tls = clientTlsOf(config);
   checkClientTls(tls);
 }
@@ -155,7 +158,7 @@ function requiredListeners(config: Config, options: ServerOptions) {
     http: config.http.enabled,
     admin: config.admin !== undefined,
   };
-  return (["bolt", "sql", "http", "admin"] as const).filter((name) => required[name]);
+  return LISTENERS.filter((name) => required[name]);
 }
 
 type Closer = () => void | PromiseLike<void>;
@@ -172,7 +175,11 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
   readonly failed: Promise<string>;
 }
 
-const loadMonitoring = () => import("../../admin/monitoring/monitoring.js");
+async function monitoringOf({ http, admin }: Config): Promise<Monitoring | null> {
+  if (!http.enabled && admin === undefined) return null;
+  return new (await import("../../admin/monitoring/monitoring.js")).Monitoring();
+}
+
 const loadHttp = () => import("../frontend/http/index.js");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
@@ -206,7 +213,7 @@ async function openComponents(
   const serviceDeps = { replicator, storage, readLevel, workers, transactions, ...ports };
   const service = createService({
     ...serviceDeps,
-    authentication: servesClients(config) ? authenticationOf(config) : { kind: "none" },
+    authentication: servesClients(config) ? authenticationOf(config, LISTENERS) : { kind: "none" },
     memory: memory.requests,
     limits: memory.serviceLimits,
     ...nodeFilesOf(storage, { config, replicator, kind: STORED_GRAPH }),

@@ -22,6 +22,7 @@ export {
 export {
   accessError,
   mayWrite,
+  type Peer,
   type Principal,
   ROLES,
   rolesOf,
@@ -29,6 +30,7 @@ export {
 export type { ScramChallenge } from "../../admin/auth/scram.js";
 export { SERVICE_LIMITS } from "../../admin/limits.js";
 export { checkWorkerHeap, reserveHeap } from "../../admin/listeners/heap-admission.js";
+export { peerOf } from "../../admin/listeners/peer.js";
 export { MEMORY_LIMITS } from "../../admin/memory/limits.js";
 export {
   executionBytes,

@@ -183,6 +183,7 @@ describe("authentication", () => {
     expect(code(() => authenticator.authorize(reader, "write"))).toBe("FORBIDDEN");
     expect(() => parseTokens("admin ops\n")).toThrow("line 1");
     expect(() => parseTokens('admin ops "0123456789abcdef"\n')).toThrow("line 1: quotes");
+    expect(() => parseTokens("admin ops $THE_TOKEN_OF_OPS")).toThrow("expands no variables");
     expect(() => parseTokens("admin ops 0123456789abcdefg\nroot x 1")).toThrow("line 2");
     const shown = `${JSON.stringify(policy)} ${SecretDigest.of("hunter2")}`;
     expect(shown).not.toContain("0123456789abcdef");

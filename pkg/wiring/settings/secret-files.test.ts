@@ -5,7 +5,7 @@ import { VirtualTime } from "../../../test/support/index.js";
 import { loadConfig } from "../../config/index.js";
 import { watchSecretFiles } from "./secret-files.js";
 
-function watch(reload = () => {}) {
+function watch(reload = () => {}, reloadTokens = () => false) {
   const folder = mkdtempSync(`${tmpdir()}/secret-files-`);
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const files = { tokens: `${folder}/tokens`, secret: `${folder}/secret` };
@@ -20,7 +20,7 @@ function watch(reload = () => {}) {
   const log = vi.fn();
   const watcher = watchSecretFiles(
     { ...config, cluster, authTokensFile: files.tokens },
-    { timers, logger: { log } },
+    { timers, logger: { log }, reloadTokens },
     reload,
   );
   const problems = async () => {
@@ -34,7 +34,7 @@ it("reports a file until it is readable again, although another file reloads", a
   const { tokens, secret, problems, events } = watch();
   expect(await problems()).toEqual([]);
   rmSync(tokens);
-  expect(await problems()).toEqual(["warning: the file of auth_tokens_file is missing"]);
+  expect(await problems()).toEqual(["error: the file of auth_tokens_file is missing"]);
   symlinkSync(tokens, tokens);
   writeFileSync(secret, "second");
   expect(await problems()).toEqual(["error: the file of auth_tokens_file is unreadable"]);
@@ -45,13 +45,25 @@ it("reports a file until it is readable again, although another file reloads", a
 });
 
 it("reports a failed reload until the file has the contents that are in effect", async () => {
-  const { tokens, problems } = watch(() => {
+  const { secret, problems } = watch(() => {
     throw new Error("invalid");
   });
+  writeFileSync(secret, "second");
+  expect(await problems()).toEqual(["error: the file of cluster.secret_file has changed"]);
+  rmSync(secret);
+  expect(await problems()).toEqual(["warning: the file of cluster.secret_file is missing"]);
+  writeFileSync(secret, "first");
+  expect(await problems()).toEqual([]);
+});
+
+it("applies each version of the tokens file once, although the reload fails", async () => {
+  const reloadTokens = vi.fn().mockReturnValueOnce(false).mockReturnValue(true);
+  const { tokens, problems } = watch(vi.fn().mockRejectedValue(new Error("invalid")), reloadTokens);
   writeFileSync(tokens, "second");
   expect(await problems()).toEqual(["error: the file of auth_tokens_file has changed"]);
   writeFileSync(tokens, "first");
   expect(await problems()).toEqual([]);
+  expect(reloadTokens).toHaveBeenCalledTimes(2);
 });
 
 it("repeats a failed reload, because a certificate may not have been valid yet", async () => {

@@ -13,6 +13,9 @@ const RETRY_POLLS = 60;
 
 const MISSING = "missing";
 const UNREADABLE = "unreadable";
+/** The digest in effect after an invalid tokens file, which equals that of no file. */
+const PARTIAL = "partial";
+const TOKENS = "auth_tokens_file";
 
 /** The hash of each certificate and secret file, or `MISSING` or `UNREADABLE`, by setting. */
 export type SecretDigests = ReadonlyMap<SettingName, string>;
@@ -20,6 +23,8 @@ export type SecretDigests = ReadonlyMap<SettingName, string>;
 export interface SecretWatcher {
   /** One problem for each file whose contents on disk are not those in effect. */
   readonly problems: () => readonly HealthProblem[];
+  /** Call after a reload has failed: a changed tokens file takes effect nonetheless. */
+  applyTokens(): void;
   close(): void;
 }
 
@@ -28,6 +33,8 @@ interface WatcherDeps {
   readonly logger: Logger;
   /** The contents that are in effect. The default is the current ones. */
   readonly digests?: SecretDigests | undefined;
+  /** Applies the tokens file alone, even if it is invalid. @returns whether it is valid */
+  readonly reloadTokens: () => boolean;
 }
 
 export function secretDigests(config: Config): SecretDigests {
@@ -48,8 +55,9 @@ export function secretDigests(config: Config): SecretDigests {
   const digests = new Map<SettingName, string>();
   for (const [name, path] of files) {
     try {
+      const stats = path ? statSync(path) : undefined;
       // A pipe can be read only once.
-      if (path && statSync(path).isFile())
+      if (path && (stats?.isFile() || stats?.isDirectory()))
         digests.set(name, createHash("sha256").update(readFileSync(path)).digest("hex"));
     } catch (error) {
       digests.set(name, (error as NodeJS.ErrnoException).code === "ENOENT" ? MISSING : UNREADABLE);
@@ -79,9 +87,14 @@ function notLoaded(name: SettingName, digest: string | undefined, error?: unknow
   const state = isRead(digest) ? "has changed, but the reload failed" : `is ${digest}`;
   const isPublic = error instanceof ReplicationError && error.details.reason === "certificate";
   const detail = isPublic && isRead(digest) ? `: ${error.message}` : "";
-  const cause = `the file of ${name} ${state}, so its previous contents stay in effect${detail}`;
+  const effect =
+    name === TOKENS
+      ? "no token was added, and those without a valid line are revoked"
+      : `its previous contents stay in effect${detail}`;
+  const cause = `the file of ${name} ${state}, so ${effect}`;
   // Some deployments remove a file after the start.
-  return problem("secret_not_loaded", cause, digest === MISSING ? { severity: "warning" } : {});
+  const isHarmless = digest === MISSING && name !== TOKENS;
+  return problem("secret_not_loaded", cause, isHarmless ? { severity: "warning" } : {});
 }
 
 /**
@@ -91,7 +104,7 @@ function notLoaded(name: SettingName, digest: string | undefined, error?: unknow
  */
 export function pollSecretFiles(
   config: Config,
-  { timers, logger, digests = secretDigests(config) }: WatcherDeps,
+  { timers, logger, digests = secretDigests(config), reloadTokens }: WatcherDeps,
   onChange: (changed: readonly SettingName[]) => Promise<ReloadFailure>,
 ): SecretWatcher {
   let inEffect = digests;
@@ -101,6 +114,13 @@ export function pollSecretFiles(
   let isClosed = false;
   let failure: ReloadFailure;
   let pollsSinceReload = 0;
+  let tokensApplied = digests.get(TOKENS);
+  const applyTokens = (current: SecretDigests): void => {
+    const digest = current.get(TOKENS);
+    if (isClosed || digest === undefined || digest === tokensApplied) return;
+    tokensApplied = digest;
+    inEffect = new Map(inEffect).set(TOKENS, reloadTokens() && isRead(digest) ? digest : PARTIAL);
+  };
   const handle = async (current: SecretDigests): Promise<void> => {
     const changed = changedFiles(handled, current);
     for (const name of changed)
@@ -115,7 +135,9 @@ export function pollSecretFiles(
       pollsSinceReload = 0;
       failure = await onChange(readable);
       if (failure === undefined) inEffect = afterReload(inEffect, current);
+      if (failure === undefined && isRead(current.get(TOKENS))) tokensApplied = current.get(TOKENS);
     }
+    applyTokens(current);
     handled = current;
   };
   const poll = async (): Promise<void> => {
@@ -130,6 +152,13 @@ export function pollSecretFiles(
       changedFiles(inEffect, handled).map((name) =>
         notLoaded(name, handled.get(name), failure?.error),
       ),
+    applyTokens() {
+      const current = secretDigests(config);
+      applyTokens(current);
+      // The next poll must examine the file again, even if it has been restored by then.
+      const digest = current.get(TOKENS);
+      if (digest !== undefined) handled = new Map(handled).set(TOKENS, digest);
+    },
     close() {
       isClosed = true;
       cancel?.();
@@ -149,7 +178,7 @@ export function watchSecretFiles(
       deps.logger.log("info", "reloaded", `Changed: ${changed.join(", ")}`);
       return undefined;
     } catch (error) {
-      const text = `The previous contents of ${changed.join(", ")} stay in effect: ${messageOf(error)}`;
+      const text = `Could not reload ${changed.join(", ")}: ${messageOf(error)}`;
       deps.logger.log("error", "reload_failed", text);
       return { error };
     }

@@ -19,7 +19,7 @@ function presentedName(url: string, options: object): Promise<unknown> {
 
 export const secrets: readonly Guarantee[] = [
   {
-    title: "changed certificates and tokens apply without a signal, unless one of them is invalid",
+    title: "certificates and tokens apply without a signal, and no invalid file keeps a token",
     setup: SINGLE_THREAD,
     modes: ["standalone"],
     async run(cluster) {
@@ -65,9 +65,10 @@ export const secrets: readonly Guarantee[] = [
       writeFileSync(tokens, "admin ann second-token-of-ann");
       await expect.poll(() => node.logged("reload_failed")).toHaveLength(1);
       expect(await names()).toEqual(["first", "first"]);
-      await signIn("first-token-of-ann");
+      await expect(signIn("first-token-of-ann")).rejects.toThrow("UNAUTHENTICATED");
+      await signIn("second-token-of-ann");
       expect(await notLoaded()).toContainEqual(
-        expect.stringMatching(/^error: .* auth_tokens_file has changed/),
+        expect.stringMatching(/^error: .* tls.cert_file has changed/),
       );
 
       writeFileSync(key, second.key);
@@ -81,6 +82,7 @@ export const secrets: readonly Guarantee[] = [
       rmSync(tokens);
       symlinkSync(tokens, tokens);
       await expect.poll(notLoaded).toEqual([expect.stringMatching(/^error: .* is unreadable/)]);
+      await expect(signIn("second-token-of-ann")).rejects.toThrow("UNAUTHENTICATED");
     },
   },
 ];

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { userInfo } from "node:os";
 import path from "node:path";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
 import { ROOT } from "../nornicd.js";
@@ -8,7 +9,17 @@ import { until } from "../until.js";
 
 /** For each proxy, its configuration file in `examples/proxies` and its command line. */
 const PROXIES = {
-  nginx: { file: "nginx.conf", args: (file: string) => ["-p", path.dirname(file), "-c", file] },
+  nginx: {
+    file: "nginx.conf",
+    args: (file: string) => [
+      "-p",
+      path.dirname(file),
+      "-g",
+      `user ${userInfo().username};`,
+      "-c",
+      file,
+    ],
+  },
   haproxy: { file: "haproxy.cfg", args: (file: string) => ["-db", "-f", file] },
 } as const;
 export type ProxyName = keyof typeof PROXIES;
@@ -39,9 +50,6 @@ export async function startProxy(
   );
   const own = path.join(folder, name);
   mkdirSync(own);
-  // When started by root, nginx runs its workers as another user, which needs access to the
-  // directory.
-  for (const open of [folder, own]) chmodSync(open, 0o755);
   const config = path.join(own, file);
   writeFileSync(config, text);
   const child: ChildProcess = spawn(name, args(config), { stdio: ["ignore", "ignore", "pipe"] });

@@ -68,7 +68,7 @@ it.each([
   expect(await doctorOf(env)).toMatch(/^exit 0\n/);
   expect(await run(["wait", "--endpoint", url])).toMatchObject({ exit: 0 });
 
-  writeFileSync(env.NORNICDB_AUTH_TOKENS_FILE, "invalid");
+  writeFileSync(env.NORNICDB_AUTH_TOKENS_FILE, `${valid}\ninvalid`);
   await expect
     .poll(metrics, { interval: 500 })
     .toContain('nornicdb_problems{code="secret_not_loaded",severity="error"} 1');

@@ -91,15 +91,10 @@ describe("a failed start", () => {
     expect(flag.err).toContain("--data-dir");
   });
 
-  it("unprotected remote access logs a warning with the remedy (FC-165)", async () => {
-    const server = await start("open", { NORNICDB_HTTP_ADDR: "0.0.0.0:0" });
-    const warnings = server
-      .log()
-      .split("\n")
-      .filter((line) => line.includes('"level":"warn"'));
-    expect(warnings).toHaveLength(1);
-    expect(warnings[0]).toContain("NORNICDB_AUTH");
-    expect((await server.kill("SIGTERM")).code).toBe(0);
+  it("unprotected remote access fails the start, with the remedy (FC-165)", async () => {
+    const ended = await runNornicd([], { ...free("open"), NORNICDB_HTTP_ADDR: "0.0.0.0:0" });
+    expect(ended.code).toBe(78);
+    expect(ended.err).toMatch(/NORNICDB_HTTP_ADDR: would accept remote.*NORNICDB_AUTH=none/);
   });
 });
 

@@ -293,6 +293,5 @@ it("SV-9 refuses the last user after a drop, a restart and a restore, without au
   for (const directory of [original, restored]) {
     const again = await start(directory);
     expect(await signIn(again, "ann", SECRET)).toEqual(REJECTED);
-    await logged(again, /"level":"warn","event":"authentication_off"/);
   }
 }, 120_000);

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import path from "node:path";
 import neo4j from "neo4j-driver";
@@ -137,6 +137,40 @@ it("a reload ends the access of removed, changed and demoted tokens, and no othe
   const { text } = await send("POST", `${node.url}/query`, body, { authorization });
   expect(JSON.parse(text).rows).toEqual([["kept"], ["promoted"]]);
 });
+
+it("CF-24 a token is valid only while the file has its line, and an invalid file adds none", async () => {
+  const file = path.join(testDirectory(), "tokens");
+  const line = (name: string, role = "write") => `${role} ${name} ${tokenOf(name)}\n`;
+  const names = ["kept", "shortened", "removed", "mistyped", "added"];
+  const valid = names
+    .slice(0, -1)
+    .map((name) => line(name))
+    .join("");
+  writeFileSync(file, valid);
+  const node = await startServingNode({ NORNICDB_AUTH_TOKENS_FILE: file });
+  const statusOf = async (name: string) => {
+    const headers = { authorization: `Bearer ${tokenOf(name)}` };
+    return (await send("GET", `${node.url}/whoami`, undefined, headers)).status;
+  };
+  const [kept, removed] = await Promise.all(
+    ["kept", "removed"].map((name) => connectSql(node, name, tokenOf(name))),
+  );
+  const invalid = ["write shortened 8-chars.\n", line("mistyped", "wirte")];
+  writeFileSync(file, [...invalid, line("kept"), line("added")].join(""));
+  node.process.kill("SIGHUP");
+  await logged(node, /"reload_failed"/);
+  expect(await Promise.all(names.map(statusOf))).toEqual([200, 401, 401, 401, 401]);
+  expect(await removed.error).toMatchObject({ code: "57P01" });
+  await expect(connectSql(node, "removed", tokenOf("removed"))).rejects.toThrow("wrong");
+  await kept.client.query("SELECT 1");
+
+  rmSync(file);
+  expect(await kept.error).toMatchObject({ code: "57P01" });
+  expect((await send("GET", `${node.url}/whoami`)).status).toBe(401);
+  writeFileSync(file, valid);
+  await logged(node, /"reloaded"/);
+  expect(await Promise.all(names.map(statusOf))).toEqual([200, 200, 200, 200, 401]);
+}, 60_000);
 
 it("a reload that turns authentication on, or changes the password, ends earlier access", async () => {
   const file = path.join(testDirectory(), "nornicd.yaml");

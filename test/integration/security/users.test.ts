@@ -303,22 +303,11 @@ it("shows neither passwords nor verifiers in lists, logs, streams or exports", a
   for (const output of outputs) expect(output).not.toMatch(/s3cr3t|SCRAM-SHA/);
 });
 
-it("without authentication, warns that users do not protect the node, and checks every name", async () => {
+it("without authentication, checks every name once there is a user", async () => {
   const open = await startServingNode();
-  const { execute, rows } = await cypherAs("neo4j", "anything", open);
-  const { summary } = await execute(
-    "CREATE OR REPLACE USER gus SET PASSWORD 'foobarbaz' CHANGE NOT REQUIRED",
-  );
-  expect(summary.notifications).toMatchObject([
-    { description: expect.stringContaining("NORNICDB_AUTH") },
-  ]);
+  const { rows } = await cypherAs("neo4j", "anything", open);
+  await rows("CREATE OR REPLACE USER gus SET PASSWORD 'foobarbaz' CHANGE NOT REQUIRED");
   await rows("GRANT ROLE read TO gus");
-  const added = await run(
-    ["user", "add", "hal", "--role", "admin", "--endpoint", open.url],
-    {},
-    SECRET,
-  );
-  expect(added.err).toMatch(/^warning: This node does not require authentication/);
   expect(await signIn(open, "neo4j", "anything")).toEqual(REJECTED);
   expect(await signIn(open, "gus", "anything")).toEqual(REJECTED);
   const put = async (headers: Record<string, string>) =>

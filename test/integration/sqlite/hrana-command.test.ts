@@ -61,6 +61,8 @@ it("nornicd sqlite serves an existing file over TLS, and rereads its tokens", as
     base_url: url,
     results: [{ type: "ok" }],
   });
+  write("tokens", "read app short");
+  await until("the token is revoked", async () => /UNAUTHENTICATED/.test(await read("second")));
   expect(await server.kill("SIGTERM")).toEqual({ code: 0, signal: null });
 });
 

@@ -75,7 +75,7 @@ export function addUserCommands(program: Command, io: Io, print: Print): void {
   );
 }
 
-async function listUsers({ client, io }: Call): Promise<CommandResult> {
+async function listUsers({ client }: Call): Promise<CommandResult> {
   const body = await client.json(PATH);
   if (!Array.isArray(body.users)) throw unexpected(client, PATH);
   const stored = list(body.users).map((one) => [show(one.name), rolesOf(one), statusOf(one)]);
@@ -85,7 +85,6 @@ async function listUsers({ client, io }: Call): Promise<CommandResult> {
     "in this node's configuration",
   ]);
   const rows = [...stored, ...configured];
-  warn(body, io);
   const text = rows.length === 0 ? "no users\n" : table([["name", "roles", "status"], ...rows]);
   return responseResult(client, body, text);
 }
@@ -126,22 +125,17 @@ const alter = (call: Call, name: string, body: Json, done: string): Promise<Comm
   change(call, pathOf(name), { method: "PATCH", body }, `${done} ${show(name)}`);
 
 async function change(
-  { client, io }: Call,
+  { client }: Call,
   path: string,
   request: CallOptions,
   done: string,
 ): Promise<CommandResult> {
   const body = await client.json(path, request);
-  warn(body, io);
   const roles = body.user === undefined ? "" : `; roles: ${rolesOf(object(body.user))}`;
   return responseResult(client, body, `${done}${roles}\n`);
 }
 
 const pathOf = (name: string): string => `${PATH}/${pathSegment(name)}`;
-
-function warn({ warning }: Json, io: Io): void {
-  if (typeof warning === "string") io.err(`warning: ${show(warning)}\n`);
-}
 
 const rolesOf = ({ roles }: Json): string =>
   Array.isArray(roles) && roles.length > 0 ? roles.map(show).join(", ") : "none";

@@ -3,6 +3,7 @@ import { MessageWriter, type Value, type ValueMap } from "../../../storage/value
 import {
   type Authenticator,
   type Credentials,
+  type Peer,
   type Principal,
   ReplicationError,
 } from "../../service/index.js";
@@ -57,6 +58,7 @@ export interface BoltProtocolDeps {
   readonly limits: BoltLimits;
   readonly connectionId: string;
   readonly remote: string;
+  readonly peer: Peer;
   /** Flushes pending responses and waits for the socket to drain. */
   readonly flush: () => Promise<void>;
   /** Called when the credentials of the session are revoked. */
@@ -246,10 +248,10 @@ export class BoltProtocol {
 
   /** Rate limiting is a client error, not overload, so that drivers do not retry. */
   async #authenticate(extra: ValueMap): Promise<Principal> {
-    const { authenticator, remote } = this.#deps;
+    const { authenticator, peer, remote } = this.#deps;
     try {
       const origin = { protocol: "bolt", address: remote };
-      const principal = await authenticator.signIn(credentialsOf(extra), origin);
+      const principal = await authenticator.signIn(credentialsOf(extra), origin, peer);
       // A stored user may always change the password, so each statement is authorized instead.
       if (principal.stored === undefined)
         authenticator.authorize(principal, "read", () => ({ ...origin, action: "connect" }));

@@ -5,7 +5,12 @@ import { createWebSocketStream, WebSocketServer } from "ws";
 import { OriginGuard, type OriginPolicy } from "../../../admin/http/origin-guard.js";
 import type { ClientTls } from "../../../admin/listeners/client-tls.js";
 import type { Address, Cancel, RuntimeDeps } from "../../../runtime/index.js";
-import type { Authenticator, ReplicationError, RequestMemory } from "../../service/index.js";
+import {
+  type Authenticator,
+  peerOf,
+  type ReplicationError,
+  type RequestMemory,
+} from "../../service/index.js";
 import { SocketServer } from "../socket/socket-server.js";
 import { BoltConnection } from "./connection.js";
 import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
@@ -138,6 +143,7 @@ export class BoltServer {
       limits: this.#limits,
       connectionId: `bolt-${this.#opened}`,
       remote: socket.remoteAddress ?? "",
+      peer: peerOf(socket),
     });
     this.#connections.add(connection);
     stream.on("close", () => this.#connections.delete(connection));

@@ -6,6 +6,7 @@ import {
   type Authenticator,
   MEMORY_LIMITS,
   mayWrite,
+  type Peer,
   type RequestMemory,
 } from "../../service/index.js";
 import {
@@ -46,6 +47,7 @@ export interface ConnectionDeps extends SharedDeps {
   readonly startedMs: number;
   readonly processId: number;
   readonly remote: string;
+  readonly peer?: Peer;
   readonly endpoints?: SqlClient["socket"];
   /** Called once the client has authenticated. */
   readonly onAuthenticated: () => void;
@@ -193,7 +195,7 @@ export class PostgresConnection {
   }
 
   #perform(effect: Effect): unknown {
-    const { authenticator, random, remote } = this.#deps;
+    const { authenticator, peer, random, remote } = this.#deps;
     switch (effect.kind) {
       case "read":
         return this.#read(effect.isFirst, effect.bytesMax);
@@ -213,7 +215,7 @@ export class PostgresConnection {
           ? "anonymous"
           : authenticator.challenge(effect.user);
       case "authenticate":
-        return authenticator.signIn(effect.credentials, { protocol: "sql", address: remote });
+        return authenticator.signIn(effect.credentials, { protocol: "sql", address: remote }, peer);
       case "prove":
         return effect.challenge.prove(effect.message, effect.proof, remote);
       case "nonce":

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { ClientTls } from "../../../admin/listeners/client-tls.js";
 import type { Address, Cancel } from "../../../runtime/index.js";
+import { peerOf } from "../../service/index.js";
 import { SocketServer } from "../socket/socket-server.js";
 import { PostgresConnection, type SharedDeps } from "./connection.js";
 import { type FirstPacket, readFirstPacket } from "./first-packet.js";
@@ -125,6 +126,7 @@ export class PostgresServer {
       startedMs: this.#startedMs,
       processId,
       remote: remoteAddress,
+      peer: peerOf(socket),
       endpoints: { localAddress, localPort, remoteAddress, remotePort },
       onAuthenticated: cancel,
     });

@@ -203,6 +203,22 @@ describe("SV-9 without authentication", () => {
     expect(confirmed.revocation).toBeUndefined();
   });
 
+  it("SV-12 a node asks for the users before its first anonymous client, and distrusts corrupt ones", async () => {
+    const [one, other] = startOpenNodes();
+    const corrupt = startNode(undefined, "none");
+    await one.change({ ...ANN, roles: ["admin"] });
+    corrupt.replicator.storage.users = () =>
+      Promise.reject(new ReplicationError("STORAGE_FAILED", "corrupt"));
+    for (const [{ authenticator }, code] of [
+      [other, "UNAUTHENTICATED"],
+      [corrupt, "STORAGE_FAILED"],
+    ] as const) {
+      authenticator.reload({ kind: "owner" });
+      const admission = authenticator.authenticate({ kind: "none" }, "", { isOwner: () => true });
+      await expect(admission).rejects.toMatchObject({ code });
+    }
+  });
+
   it("corrupt users admit nobody by name", async () => {
     const { outcome, replicator } = startNode(undefined, "none");
     replicator.storage.users = () =>

@@ -1,5 +1,6 @@
 import type { UserSource } from "../../../admin/auth/stored-users.js";
-import { NO_POSITION, type Position } from "../../../base/index.js";
+import { type Awaitable, NO_POSITION, type Position } from "../../../base/index.js";
+import type { MemberCalls } from "../../../replication/client/member-calls.js";
 import { ReplicationError, type Replicator } from "../../../replication/index.js";
 import type { Cancel, Logger, Timers } from "../../../runtime/index.js";
 import type { User } from "../../../storage/index.js";
@@ -12,15 +13,20 @@ const POLL_MS = 100;
 const CATCH_UP_MS = 1_000;
 /** Names of present and former users that are remembered. The oldest is evicted first. */
 const KNOWN_NAMES_MAX = 10_000;
+const CATCH_UP_TOPIC = "users catch-up";
 
 interface UserDirectoryDeps {
   readonly storage: Pick<ServiceStorage, "users">;
-  readonly replicator: Pick<Replicator, "read" | "leaderId">;
+  readonly replicator: Pick<Replicator, "read" | "leaderId"> & {
+    readonly memberCalls?: MemberCalls;
+  };
   readonly timers: Timers;
   readonly logger: Logger;
 }
 
 const NO_USERS: readonly User[] = [];
+
+export const isAdministrator = ({ roles }: User): boolean => roles.includes("admin");
 
 /**
  * This node's copy of the replicated users. It follows the store, not the log, so it also sees a
@@ -29,6 +35,7 @@ const NO_USERS: readonly User[] = [];
 export class UserDirectory implements UserSource {
   mockKey: string | undefined;
   failure: ReplicationError | undefined;
+  hasAdministrator = false;
   readonly #deps: UserDirectoryDeps;
   readonly #listeners: (() => void)[] = [];
   #all = NO_USERS;
@@ -37,6 +44,8 @@ export class UserDirectory implements UserSource {
   #lastCatchUp = Promise.resolve(false);
   #nextCatchUp: Promise<boolean> | undefined;
   #cancelPoll: Cancel | undefined;
+  #isLoaded = false;
+  #hasAskedLeader = false;
   #isClosed = false;
 
   constructor(deps: UserDirectoryDeps) {
@@ -57,9 +66,30 @@ export class UserDirectory implements UserSource {
 
   /** Polls the store until `close`. */
   watch(): void {
+    this.#deps.replicator.memberCalls?.serve(CATCH_UP_TOPIC, () => this.catchUp());
+    this.#poll();
+  }
+
+  #poll(): void {
     void this.#tryLoad(NO_POSITION).then(() => {
-      if (!this.#isClosed) this.#cancelPoll = this.#deps.timers.after(POLL_MS, () => this.watch());
+      if (!this.#isClosed) this.#cancelPoll = this.#deps.timers.after(POLL_MS, () => this.#poll());
     });
+  }
+
+  /** The leader is asked only once, so that an unreachable one does not delay every client. */
+  initialize(): Awaitable<void> {
+    if (this.#isLoaded && this.#hasAskedLeader) return;
+    const hasLeader = this.#deps.replicator.leaderId() !== null;
+    if (this.#isLoaded && !hasLeader) return;
+    return this.catchUp().then(() => {
+      this.#hasAskedLeader ||= hasLeader;
+    });
+  }
+
+  /** Makes the other members catch up. One that does not respond finds the change by polling. */
+  async announce(): Promise<void> {
+    const { memberCalls } = this.#deps.replicator;
+    await memberCalls?.call(null, CATCH_UP_TOPIC, {}, CATCH_UP_MS).catch(() => {});
   }
 
   /** The users as of the leader's state. @throws the errors of `Replicator.read` */
@@ -95,8 +125,10 @@ export class UserDirectory implements UserSource {
   }
 
   async #load(at: Position): Promise<void> {
-    this.#replace((await this.#deps.storage.users?.(at)) ?? NO_USERS);
+    const all = (await this.#deps.storage.users?.(at)) ?? NO_USERS;
     this.failure = undefined;
+    this.#isLoaded = true;
+    this.#replace(all);
   }
 
   /** Corrupt users could hide a revocation, so none is accepted until they are repaired. */
@@ -108,7 +140,7 @@ export class UserDirectory implements UserSource {
       const isCorrupt = error instanceof ReplicationError && error.code === "STORAGE_FAILED";
       if (!isCorrupt || this.failure !== undefined) return false;
       this.failure = error;
-      this.#replace(NO_USERS);
+      this.#replace([]);
       const message = "Stored users cannot sign in on this node until its data is repaired";
       this.#deps.logger.log("error", "users_unreadable", message, { reason: error.message });
       return false;
@@ -120,6 +152,7 @@ export class UserDirectory implements UserSource {
     this.#all = all;
     const users = all.filter(({ name }) => name !== DROPPED_MARKER);
     this.#byName = new Map(users.map((user) => [user.name, user]));
+    this.hasAdministrator = users.some(isAdministrator);
     for (const { name } of users) this.#knownNames.add(name);
     for (const name of this.#knownNames) {
       if (this.#knownNames.size <= KNOWN_NAMES_MAX) break;

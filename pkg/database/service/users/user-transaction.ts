@@ -13,7 +13,7 @@ import {
 import { UserWriteSet } from "../../../storage/users/user-write-set.js";
 import { toRequestId } from "../request-id.js";
 import { UserClaim, type UserClaimDeps } from "./user-claim.js";
-import type { UserDirectory } from "./user-directory.js";
+import { isAdministrator, type UserDirectory } from "./user-directory.js";
 import { checkName, checkPassword, toRole, type UserRequest } from "./user-request.js";
 
 /** A user without its secrets. */
@@ -39,9 +39,6 @@ export interface UserTransactionDeps extends UserClaimDeps {
 }
 
 type Request<Kind extends UserRequest["kind"]> = Extract<UserRequest, { readonly kind: Kind }>;
-
-const NO_AUTHENTICATION =
-  "This node does not require authentication: a client without credentials is an administrator, and one with a name that is no user's is refused. Set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE on every node to require it";
 
 /**
  * The user changes of one transaction, which become one command. Each request is checked against the
@@ -72,11 +69,6 @@ export class UserTransaction {
 
   get hasWrites(): boolean {
     return this.#operations.length > 0;
-  }
-
-  /** Set if users do not protect this node, which the client must be told. */
-  get warning(): string | undefined {
-    return this.#deps.authenticator.required ? undefined : NO_AUTHENTICATION;
   }
 
   /** All users by name, with this transaction's changes. @throws ReplicationError `FORBIDDEN` */
@@ -138,6 +130,10 @@ export class UserTransaction {
     const receipt = await this.#deps
       .replicate(command, { ...this.#options, signal: undefined })
       .catch((error: unknown) => Promise.reject(aboutUser(error)));
+    // The first administrator ends anonymous access, for which no member consults the leader.
+    const hadAdministrator = [...(this.#stored?.values() ?? [])].some(isAdministrator);
+    if (!hadAdministrator && this.#users().some(isAdministrator))
+      await this.#deps.directory.announce();
     await this.#deps.directory.catchUp();
     return receipt;
   }

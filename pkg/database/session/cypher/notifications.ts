@@ -58,14 +58,6 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
   ShadowedVariable: DEPRECATED,
   EmptyBatch: DEPRECATED,
   WriteBeforeBatches: DEPRECATED,
-  NoAuthentication: {
-    code: "Neo.ClientNotification.Security.AuthenticationNotRequired",
-    title: "The server does not require authentication.",
-    severity: "WARNING",
-    category: "SECURITY",
-    status: "01000",
-    condition: "authentication is not required",
-  },
   UnavailableNode: {
     code: "Neo.ClientNotification.Cluster.ServerNotAvailable",
     title: "The transactions of a member are not listed.",
@@ -93,7 +85,7 @@ export function toNotification(notice: Notice): Notification {
 }
 
 function describe({ kind, subject, nearest }: Notice): string {
-  if (kind === "NoAuthentication" || kind === "UnavailableNode") return subject;
+  if (kind === "UnavailableNode") return subject;
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
   if (kind === "NotSerializable")

@@ -34,11 +34,9 @@ export class UserChanges {
     if (this.#options.readOnly === true) throw readOnly();
     this.isUsed = true;
     const systemUpdates = await this.#transaction.add(request);
-    const { warning: subject } = this.#transaction;
     const summary: Summary = {
       ...NO_SUMMARY,
       counters: { ...NO_SUMMARY.counters, systemUpdates },
-      notices: subject === undefined ? [] : [{ kind: "NoAuthentication", subject, place: START }],
     };
     return {
       columns: [],
@@ -54,8 +52,6 @@ export class UserChanges {
     return this.#transaction.commit();
   }
 }
-
-const START = { offset: 0, line: 1, column: 1 };
 
 export function mixedTransaction(): QueryError {
   const message =

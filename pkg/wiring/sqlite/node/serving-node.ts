@@ -1,19 +1,18 @@
 import { SERVICE_LIMITS } from "../../../admin/limits.js";
-import { authenticationOf } from "../../../admin/listeners/authentication.js";
+import { authenticationOf, reloadTokens } from "../../../admin/listeners/authentication.js";
 import { clientTlsOf, renewedClientTls } from "../../../admin/listeners/client-tls.js";
 import { originPolicyOf } from "../../../admin/listeners/origin-policy.js";
 import type { MemoryMonitor } from "../../../admin/memory/memory-monitor.js";
 import { monitorProcess, planOfBudget } from "../../../admin/memory/process-budget.js";
 import { runChecks } from "../../../admin/monitoring/health-checks.js";
 import { readAvailability } from "../../../admin/read-availability.js";
-import { formatHostPort, isLoopback } from "../../../config/address.js";
+import { formatHostPort } from "../../../config/address.js";
 import type { Config } from "../../../config/index.js";
 import type { HranaNode } from "../../../hrana/context.js";
 import { limitsWithin } from "../../../hrana/limits.js";
 import { HranaServer } from "../../../hrana/server.js";
 import { applicationOf } from "../../../replication/client/application-status.js";
 import { reportStateProblems } from "../../../replication/client/state-problems.js";
-import { ReplicationError } from "../../../replication/errors.js";
 import { explainAddressError } from "../../../replication/listen-error.js";
 import type { Address, Metrics } from "../../../runtime/index.js";
 import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
@@ -72,13 +71,7 @@ export class ServingNode extends SqliteNode {
     const config = this.#config;
     const address = this.#address;
     const digests = secretDigests(config);
-    const authentication = authenticationOf(config);
-    // `loadConfig` checks this too, but a program can change the configuration that it returns.
-    if (authentication.kind === "none" && !isLoopback(address.host)) {
-      const message = "the Hrana listener would accept remote connections without authentication";
-      const hint = "set NORNICDB_AUTH or NORNICDB_AUTH_TOKENS_FILE, or listen on 127.0.0.1";
-      throw new ReplicationError("INVALID", message, { field: "NORNICDB_HRANA_ADDR", hint });
-    }
+    const authentication = authenticationOf(config, ["hrana"]);
     let tls = clientTlsOf(config);
     const program = threadProgram("sqlite-reader-worker", import.meta.url);
     // In an application, the budget limits the listener and its readers, but not the process.
@@ -114,9 +107,15 @@ export class ServingNode extends SqliteNode {
     this.listener = server;
     this.hranaUrl = url;
     const logger = this.#deps.logger.child({ component: "hrana" });
-    this.#watcher = watchSecretFiles(config, { ...this.#deps, logger, digests }, () => {
+    const watching = {
+      ...this.#deps,
+      logger,
+      digests,
+      reloadTokens: () => reloadTokens(server.authenticator, config),
+    };
+    this.#watcher = watchSecretFiles(config, watching, () => {
       const renewed = renewedClientTls(config, tls);
-      server.reload(authenticationOf(config), renewed);
+      server.reload(authenticationOf(config, ["hrana"]), renewed);
       tls = renewed;
     });
     reportStateProblems(this.#deps.replicator, this.#watcher.problems);

@@ -108,8 +108,7 @@ export function addUserRoutes(app: FastifyInstance, context: HttpContext): void 
     handle: async (call) => {
       const transaction = begin(context, call);
       const users = (await transaction.list()).map(toJson);
-      const { warning } = transaction;
-      sendJson(call.reply, 200, { users, configured: authenticator.configured(), warning });
+      sendJson(call.reply, 200, { users, configured: authenticator.configured() });
     },
   });
   for (const route of ROUTES) {
@@ -148,7 +147,6 @@ async function change(context: HttpContext, route: UserRoute, call: RouteCall): 
   sendJson(reply, route.status ?? 200, {
     user: user && toJson(user),
     bookmark: receipt && context.service.bookmark(receipt),
-    warning: transaction.warning,
   });
 }
 

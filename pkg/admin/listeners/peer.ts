@@ -1,0 +1,34 @@
+import type { Socket } from "node:net";
+import type { Awaitable } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
+import { isLoopback } from "../../config/address.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { peerOwner } from "../../runtime/node/socket-owner.js";
+import type { Peer } from "../auth/principal.js";
+
+const verdicts = new WeakMap<Socket, Awaitable<boolean>>();
+
+/** The client of a connection. Its system user is looked up on demand, once per connection. */
+export function peerOf(socket: Socket): Peer {
+  return { isOwner: () => verdicts.get(socket) ?? lookUp(socket) };
+}
+
+function lookUp(socket: Socket): Awaitable<boolean> {
+  if (!isLoopback(socket.localAddress ?? "")) return false;
+  const verdict = peerOwner(socket).then(
+    (owner) => {
+      const isTrusted = owner === "unknown" || owner === 0 || owner === process.geteuid?.();
+      // The addresses of a closed connection may already belong to another one.
+      const isOwner = isTrusted && !socket.destroyed;
+      verdicts.set(socket, isOwner);
+      return isOwner;
+    },
+    (error: unknown) => {
+      verdicts.delete(socket);
+      const message = `the client's system user could not be looked up: ${messageOf(error)}`;
+      throw new ReplicationError("OVERLOADED", message, { retryAfterMs: 1_000 });
+    },
+  );
+  verdicts.set(socket, verdict);
+  return verdict;
+}

@@ -1,0 +1,215 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { chownSync } from "node:fs";
+import neo4j from "neo4j-driver";
+import pg from "pg";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { WebSocket } from "ws";
+import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
+import { loadConfig } from "../../../pkg/config/index.js";
+import { handshake, send, startServingNode, testDirectory } from "../../harness/access.js";
+import { startContained } from "../../harness/faults/containers.js";
+import { httpRequest } from "../../harness/http-request.js";
+import { openGraph } from "../../harness/library.js";
+import { NORNICD } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { RaftCluster } from "../../harness/raft-cluster.js";
+import { ACCEPTED, ALL_PROTOCOLS, signIn, sqlClient } from "../../harness/users.js";
+import { run } from "../../support/nornicctl.js";
+
+const NOBODY = 65_534;
+const PASSWORD = "password-of-ops";
+const CREATE = `CREATE USER ops SET PASSWORD '${PASSWORD}' CHANGE NOT REQUIRED`;
+const GRANT = "GRANT ROLE admin TO ops";
+const UNAUTHORIZED = "Neo.ClientError.Security.Unauthorized";
+
+const RELAY = `const net = require("node:net");
+const server = net.createServer((client) => {
+  const node = net.connect(process.argv[1], "127.0.0.1");
+  for (const [from, to] of [[client, node], [node, client]]) from.on("error", () => to.destroy()).pipe(to);
+}).listen(0, "127.0.0.1", () => console.log(server.address().port));`;
+
+/** A URL whose connections reach `url` from a process of another system user. */
+async function asAnotherUser(url: string, uid = NOBODY): Promise<string> {
+  const { protocol, port } = new URL(url);
+  const relay = spawn(process.execPath, ["-e", RELAY, port], { uid, cwd: "/", env: {} });
+  onTestFinished(() => void relay.kill("SIGKILL"));
+  return `${protocol}//127.0.0.1:${Number(String(await once(relay.stdout, "data")))}`;
+}
+
+const query = async (url: string, statement: string) =>
+  (await send("POST", `${url}/query`, JSON.stringify({ statement }))).status;
+
+const outcome = (work: Promise<unknown>) =>
+  work.then(
+    () => "ok",
+    ({ code }) => code,
+  );
+
+function anonymousDriver(url: string, auth?: ReturnType<typeof neo4j.auth.basic>) {
+  const driver = neo4j.driver(url, auth, { maxTransactionRetryTime: 0 });
+  onTestFinished(() => driver.close());
+  return driver;
+}
+
+function connectSql(url: string, options?: string) {
+  const port = Number(new URL(url).port);
+  const client = new pg.Client({ host: "127.0.0.1", port, user: "x", password: "x", options });
+  return outcome(client.connect().then(() => client.end()));
+}
+
+/** Tries each protocol without credentials, and with placeholders. */
+async function tryAll({ url, bolt, sql }: { url: string; bolt: string; sql: string }) {
+  return [
+    await query(url, "RETURN 1"),
+    (await send("GET", `${url}/metrics`, undefined, { authorization: "Bearer x" })).status,
+    (await handshake(`${url}/events`)).status,
+    await outcome(anonymousDriver(bolt).session().run("RETURN 1")),
+    await outcome(anonymousDriver(bolt, neo4j.auth.basic("x", "x")).session().run("RETURN 1")),
+    await connectSql(sql),
+    await connectSql(sql, "-c nornic.anonymous=on"),
+  ];
+}
+const ADMITTED = [200, 200, 101, "ok", "ok", "ok", "ok"];
+const REFUSED = [401, 401, 401, UNAUTHORIZED, UNAUTHORIZED, "28P01", "28P01"];
+
+describe("SV-11 another system user", { ...requires("linux", "root"), timeout: 60_000 }, () => {
+  it("is refused on every listener but for health checks, unless auth is none", async () => {
+    const [admin] = await freePorts(1);
+    for (const auth of [{}, { NORNICDB_AUTH: "none" }]) {
+      const node = await startServingNode({ ...auth, NORNICDB_ADMIN_ADDR: `127.0.0.1:${admin}` });
+      const [url, bolt, sql, adminUrl] = await Promise.all(
+        [node.url, node.bolt, node.sql, `http://127.0.0.1:${admin}`].map((one) =>
+          asAnotherUser(one),
+        ),
+      );
+      const isOpen = "NORNICDB_AUTH" in auth;
+      expect(await tryAll(node)).toEqual(ADMITTED);
+      expect(await tryAll({ url, bolt, sql })).toEqual(isOpen ? ADMITTED : REFUSED);
+      const snapshot = await send("GET", `${adminUrl}/admin/snapshot`);
+      expect(snapshot.status).toBe(isOpen ? 200 : 401);
+      expect(snapshot.text.includes("only its own system user and root")).toBe(!isOpen);
+      for (const route of [`${url}/health`, `${url}/readyz`, `${adminUrl}/livez`])
+        expect((await send("GET", route)).status).toBe(200);
+      await node.kill("SIGKILL");
+    }
+  });
+
+  it("is refused by a node that admits its own user and root", requires("namespaces"), async () => {
+    const [own, dataDir] = [10_001, testDirectory()];
+    chownSync(dataDir, own, own);
+    const node = await startContained({ dataDir }, `${own}`);
+    onTestFinished(async () => void (await node.kill("SIGTERM")));
+    const urls = await Promise.all([own, 0, NOBODY].map((uid) => asAnotherUser(node.url, uid)));
+    expect(await Promise.all(urls.map((url) => query(url, "RETURN 1")))).toEqual([200, 200, 401]);
+  });
+
+  it("is refused by the listener for libSQL clients", async () => {
+    const environment = { NORNICDB_HRANA_ADDR: "127.0.0.1:0" };
+    const args = ["sqlite", "--data-dir", testDirectory()];
+    const server = spawnServer({ program: NORNICD, args, environment });
+    onTestFinished(async () => void (await server.kill("SIGKILL")));
+    const tryBoth = async (url: string) => {
+      const socket = new WebSocket(url.replace("http", "ws"), "hrana3");
+      await once(socket, "open");
+      socket.send('{"type":"hello","jwt":"anything"}');
+      const [hello] = await once(socket, "message");
+      socket.terminate();
+      const { status } = await send("POST", `${url}/v3/pipeline`, '{"requests":[]}');
+      return [status, JSON.parse(hello).type, (await send("GET", `${url}/health`)).status];
+    };
+    const { url } = await server.ready;
+    expect(await tryBoth(url)).toEqual([200, "hello_ok", 200]);
+    expect(await tryBoth(await asAnotherUser(url))).toEqual([401, "hello_error", 200]);
+  });
+
+  it("is refused by an embedded graph, and admitted as a stored user", async () => {
+    const settings = { "http.addr": "127.0.0.1:0" };
+    const graph = await openGraph({ dataDir: testDirectory(), settings });
+    onTestFinished(() => graph.close());
+    const url = await asAnotherUser(graph.httpUrl as string);
+    await graph.query(CREATE);
+    await graph.query("GRANT ROLE read TO ops");
+    expect(await query(url, "RETURN 1")).toBe(401);
+    const headers = { authorization: `Basic ${btoa(`ops:${PASSWORD}`)}` };
+    expect((await send("GET", `${url}/whoami`, undefined, headers)).text).toContain('"read"');
+  });
+});
+
+describe("SV-12 the first stored administrator", { timeout: 120_000 }, () => {
+  type Node = Awaited<ReturnType<typeof startServingNode>>;
+  const ctl = async (node: Node, args: string[], input = "") =>
+    expect(await run(args, { NORNICDB_ENDPOINT: node.url }, input)).toMatchObject({ exit: 0 });
+  const WAYS: Record<string, (node: Node) => Promise<unknown>> = {
+    // Placeholder credentials work only until there has been a user.
+    "Bolt's auto-commit": async ({ bolt }) => {
+      const session = anonymousDriver(bolt, neo4j.auth.basic("neo4j", "anything")).session();
+      for (const statement of [CREATE, GRANT]) await session.run(statement);
+    },
+    HTTP: async ({ url }) =>
+      expect([await query(url, CREATE), await query(url, GRANT)]).toEqual([200, 200]),
+    "Bolt's transactions": async ({ bolt }) => {
+      const driver = anonymousDriver(bolt);
+      for (const statement of [CREATE, GRANT]) await driver.executeQuery(statement);
+    },
+    "the shell": (node) => ctl(node, ["cypher"], `${CREATE};\n${GRANT};\n`),
+    "user add": (node) => ctl(node, ["user", "add", "ops", "--role", "admin"], PASSWORD),
+  };
+
+  it("can be created in every way, and ends all anonymous access", async () => {
+    const node = await startServingNode();
+    const asOps = { authorization: `Basic ${btoa(`ops:${PASSWORD}`)}` };
+    for (const [way, create] of Object.entries(WAYS)) {
+      const events = new WebSocket(`${node.url.replace("http", "ws")}/events`);
+      await once(events, "open");
+      const closed = once(events, "close");
+      const transaction = await anonymousDriver(node.bolt).session().beginTransaction();
+      await transaction.run("CREATE (:Anonymous)");
+      await create(node);
+      expect(await outcome(transaction.commit()), way).not.toBe("ok");
+      expect((await closed)[0], way).toBe(1008);
+      expect(await query(node.url, "DROP USER ops"), way).toBe(401);
+      expect(await signIn(node, "ops", PASSWORD), way).toEqual(ACCEPTED);
+      const statement = "REVOKE ROLE admin FROM ops";
+      await httpRequest(`${node.url}/query`, "POST", { statement }, asOps);
+      expect(await query(node.url, "DROP USER ops"), way).toBe(200);
+    }
+    // Only once, because wrong passwords are rate limited.
+    await WAYS.HTTP(node);
+    expect(await tryAll(node)).toEqual(REFUSED);
+  });
+
+  it("changes nothing if auth is none", async () => {
+    const { url } = await startServingNode({ NORNICDB_AUTH: "none" });
+    for (const statement of [CREATE, GRANT, "DROP USER ops"])
+      expect(await query(url, statement)).toBe(200);
+  });
+
+  it("takes effect on every member with the acknowledgement, and from a restart's first request", async () => {
+    const ids = ["n1", "n2", "n3"];
+    const cluster = await RaftCluster.make(testDirectory(), ids, ALL_PROTOCOLS);
+    onTestFinished(() => cluster.destroy());
+    await Promise.all(ids.map((id) => cluster.start(id, ids)));
+    const leader = await cluster.leader();
+    const [through, other] = ids.filter((id) => id !== leader);
+    const whoami = async (id: string) =>
+      (await send("GET", `${cluster.node(id).url}/whoami`)).status;
+    const { error } = await sqlClient(cluster.node(other), "postgres", "");
+    expect(await Promise.all(ids.map(whoami))).toEqual([200, 200, 200]);
+    for (const statement of [CREATE, GRANT])
+      expect(await query(cluster.node(through).url, statement)).toBe(200);
+    expect(await Promise.all(ids.map(whoami))).toEqual([401, 401, 401]);
+    expect(await error).toMatchObject({ code: "57P01" });
+    await cluster.kill(other);
+    await cluster.start(other, ids);
+    expect(await whoami(other)).toBe(401);
+  });
+});
+
+it("CF-32 refuses a listener that a program has moved off loopback", async () => {
+  const { config } = loadConfig({ overrides: { data_dir: testDirectory() } });
+  const http = { ...config.http, address: { host: "0.0.0.0", port: 0 } };
+  await expect(openGraph({ config: { ...config, http } })).rejects.toThrow(
+    "would accept remote connections without authentication",
+  );
+});
