@@ -16,12 +16,16 @@ export class PowerLoss {
   /** A file that was changed after this time may have lost its content, and kept its stamp. */
   #doubtedSinceMs = Number.POSITIVE_INFINITY;
   #isSettled = false;
+  /** The boot in which the files were last compared with the log. */
+  readonly #comparedIn: string;
 
   constructor(record: FileRecord) {
     this.#record = record;
     const last: { id?: string; stoppedMs?: number } = JSON.parse(record.state(STATE) ?? "{}");
-    if (last.id === undefined || last.id === this.#bootId) return;
-    this.#trustedSinceMs = last.stoppedMs ?? bootTimeMs();
+    this.#comparedIn = last.id ?? this.#bootId;
+    if (this.#comparedIn === this.#bootId) return;
+    // The time of this boot proves nothing: the volume may come from another machine.
+    this.#trustedSinceMs = last.stoppedMs ?? Number.POSITIVE_INFINITY;
     this.#doubtedSinceMs = (last.stoppedMs ?? 0) - WRITEBACK_MS;
   }
 
@@ -31,6 +35,11 @@ export class PowerLoss {
 
   trustsStamp(ctimeMs: number): boolean {
     return ctimeMs < this.#doubtedSinceMs;
+  }
+
+  /** Call before a file is written: the last clean stop does not vouch for that write. */
+  forgetStop(): void {
+    if (!this.#isSettled) this.#record.setState(STATE, JSON.stringify({ id: this.#comparedIn }));
   }
 
   /** Call when every file has been compared with the log. */
@@ -50,14 +59,10 @@ export class PowerLoss {
   }
 }
 
-function bootTimeMs(): number {
-  return systemClock.wallMs() - uptime() * 1_000;
-}
-
 function bootId(): string {
   try {
     return readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
   } catch {
-    return String(Math.round(bootTimeMs() / 60_000));
+    return String(Math.round((systemClock.wallMs() - uptime() * 1_000) / 60_000));
   }
 }

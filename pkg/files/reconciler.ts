@@ -4,6 +4,7 @@ import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
 import { lowDiskReason } from "../replication/driver/disk-conditions.js";
 import { ReplicationError } from "../replication/errors.js";
+import { codeOf } from "../runtime/node/system-error.js";
 import { freeBytes } from "../runtime/node/volume.js";
 import type { LoggedFile, LoggedFiles } from "../sqlite/file/file-tables.js";
 import type { FileContent, FilePath } from "../sqlite/format/files.js";
@@ -278,13 +279,14 @@ export class Reconciler {
       if (before !== undefined) removeContent(file, before.kind);
     } else if (before !== undefined && contentOf(before)?.data === contentOf(content)?.data) {
       beforeReplace();
-      setAttributes(file, content);
+      setAttributesIfPermitted(file, content);
     } else {
       let doneBytes = 0;
       const chunkOf = this.chunkSource(pause, (bytes) => {
         doneBytes += bytes;
         this.transfer = { path: nameOf(at), doneBytes, totalBytes: content.size };
       });
+      this.#deps.powerLoss.forgetStop();
       createParents(at.listed.absolute, at.path);
       await writeContent(file, content, chunkOf, { beforeReplace });
     }
@@ -310,6 +312,15 @@ export class Reconciler {
 
 export function nameOf({ root, path: relative }: FilePath): string {
   return relative === "" ? root : `${root.replace(/\/$/, "")}/${relative}`;
+}
+
+/** The application can use a file with the right content that is read-only, or another user's. */
+function setAttributesIfPermitted(file: string, content: FileContent): void {
+  try {
+    setAttributes(file, content);
+  } catch (error) {
+    if (codeOf(error) !== "EROFS" && codeOf(error) !== "EPERM") throw error;
+  }
 }
 
 /** A program on an idle member may still be writing the file. */

@@ -14,9 +14,10 @@ export const FILE_RULES = {
     return logged.version === recorded?.version;
   },
 
-  /** FS-3: a file that is missing at a start is restored. */
-  mayPublishAtStart({ phase, disk, isTrusted }: PathView): boolean {
-    return phase === "starting" && disk !== undefined && isTrusted;
+  /** FS-2, FS-3: a start restores a missing file, and attributes, which a mount may have changed. */
+  mayPublishAtStart({ phase, logged, disk, isTrusted }: PathView): boolean {
+    const isEdited = disk !== undefined && disk.data !== logged?.content?.data;
+    return phase === "starting" && isEdited && isTrusted;
   },
 
   /** FS-1: no application has replaced the logged version. */

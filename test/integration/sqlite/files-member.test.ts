@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { PowerLoss } from "../../../pkg/files/power-loss.js";
 import { databaseOf, readContent } from "../../../pkg/files/read-disk.js";
 import { FULL, isDiskRefusal } from "../../../pkg/replication/driver/disk-conditions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
@@ -21,6 +22,17 @@ async function pair(files = {}, settings = {}) {
   const log = new FileLog();
   const leader = await new Disk(log, files, settings).lead();
   return { log, leader, follower: await new Disk(log, {}, settings).follow() };
+}
+
+/** Makes the stopped member's record that of another boot. */
+function reboot(disk: Disk, boot = {}): void {
+  const record = new Database(disk.at("data/app.db.nornic/replicated-files/record.db"));
+  const last = JSON.parse(
+    record.prepare("SELECT value FROM state WHERE name = 'boot'").get().value,
+  );
+  const value = JSON.stringify({ ...last, id: "earlier", ...boot });
+  record.prepare("UPDATE state SET value = ? WHERE name = 'boot'").run(value);
+  record.close();
 }
 
 describe("before a commit", () => {
@@ -284,10 +296,14 @@ describe("no file is lost", () => {
       "a power failure",
       (disk) => {
         disk.write("uploads/a", "other");
-        const record = new Database(disk.at("data/app.db.nornic/replicated-files/record.db"));
-        const boot = JSON.stringify({ id: "earlier", stoppedMs: Date.now() + 1_000 });
-        record.prepare("UPDATE state SET value = ? WHERE name = 'boot'").run(boot);
-        record.close();
+        reboot(disk, { stoppedMs: Date.now() + 1_000 });
+      },
+    ],
+    [
+      "a power failure, on a machine that booted before the change",
+      (disk) => {
+        disk.write("uploads/a", "other");
+        reboot(disk, { stoppedMs: undefined });
       },
     ],
   ])("FS-3 the log wins after %s", async (_, change) => {
@@ -296,6 +312,42 @@ describe("no file is lost", () => {
     change(leader);
     expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/a": "logged" });
     expect(leader.setAside()).toEqual(["uploads/a: other"]);
+  });
+
+  it("FS-3 a clean stop lets an edit outlast a reboot, but vouches for no later write", async () => {
+    const { leader, follower } = await pair({ "data/a": "old" });
+    for (const disk of [leader, follower]) disk.stop();
+    leader.write("data/a", "edited");
+    reboot(leader, { stoppedMs: Date.now() - 1_000 });
+    expect((await leader.lead()).tree()).toEqual({ "data/a": "edited" });
+    leader.stop();
+
+    // The power fails while the other member catches up.
+    reboot(follower, { stoppedMs: Date.now() - 1_000 });
+    const restore = override(PowerLoss.prototype, { settle() {} });
+    await follower.follow().finally(restore);
+    follower.stop();
+    follower.write("data/a", "");
+    reboot(follower);
+    expect((await follower.lead()).tree()).toEqual({ "data/a": "edited" });
+    expect((await follower.member.status()).setAside).toHaveLength(1);
+  });
+
+  it("FS-2 a start restores attributes that were changed without the content", async () => {
+    const { leader, follower } = await pair({ "data/keys/key": "secret", "data/a": "a" });
+    fs.chmodSync(leader.at("data/keys"), 0o700);
+    fs.chmodSync(leader.at("data/keys/key"), 0o600);
+    await leader.commit();
+    const tree = leader.tree("data", true);
+    leader.stop();
+    fs.chmodSync(leader.at("data/keys"), 0o770);
+    fs.chmodSync(leader.at("data/keys/key"), 0o660);
+    fs.utimesSync(leader.at("data/a"), 1_000, 1_000);
+    await leader.lead();
+    await leader.member.drain();
+    await follower.follow();
+    expect([leader.tree("data", true), follower.tree("data", true)]).toEqual([tree, tree]);
+    expect(leader.setAside()).toEqual([]);
   });
 
   it("FS-5 a directory that disappears is reported, and returns at the next start", async () => {
