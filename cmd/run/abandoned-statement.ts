@@ -1,5 +1,6 @@
 /** A statement cannot be interrupted, so only the end of the process frees a writer that it blocks. */
 
+import { deferred } from "../../pkg/base/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { killOwnProcess } from "../../pkg/runtime/node/host-process.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
@@ -7,32 +8,49 @@ import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.j
 /** How long such a statement may still end by itself. Meanwhile a leader hands over. */
 const GRACE_MS = 10_000;
 
-/** UW-2: resolves when a statement has blocked the node for too long after its transaction ended. */
-export function whenBlocked({ node: { replicator } }: HostedNode, logger: Logger): Promise<void> {
-  return new Promise((resolve) => {
-    let timer: NodeJS.Timeout | undefined;
-    const onOverdue = (): void => {
-      const text =
-        "A statement whose transaction has ended still blocks this node, so run ends for a restart. No acknowledged write is lost";
-      logger.log("error", "statement_abandoned", text);
-      resolve();
-    };
+/** UW-2, RN-12: watches a statement whose transaction has ended, or whose instance was stopped. */
+export class AbandonedStatement {
+  readonly #hosted: HostedNode;
+  readonly #logger: Logger;
+  readonly #overdue = deferred();
+  #timer: NodeJS.Timeout | undefined;
+  #isStalled = false;
+
+  constructor(hosted: HostedNode, logger: Logger) {
+    const { replicator } = hosted.node;
+    this.#hosted = hosted;
+    this.#logger = logger;
     replicator.onEvent(async (event) => {
       if (event.kind !== "state") return;
       // A node that does not respond has failed, which ends `run` too.
       const health = await Promise.resolve(replicator.health()).catch(() => undefined);
-      if (health?.problems?.some(({ code }) => code === "statement_abandoned"))
-        timer ??= setTimeout(onOverdue, GRACE_MS).unref();
-      else {
-        clearTimeout(timer);
-        timer = undefined;
-      }
+      const codes = health?.problems?.map(({ code }) => code) ?? [];
+      this.#isStalled = codes.includes("statement_abandoned") || codes.includes("apply_stalled");
+      if (codes.includes("statement_abandoned")) this.startGrace();
+      if (this.#isStalled) return;
+      clearTimeout(this.#timer);
+      this.#timer = undefined;
     });
-  });
-}
+  }
 
-/** Neither the node's `close` nor `process.exit` returns while the writer runs a statement. */
-export function killIfInStatement({ node }: HostedNode): void {
-  const { running, isServing } = node.connectionDeps.localWriter.statements;
-  if (running !== undefined || isServing) killOwnProcess();
+  /** Resolves when the statement still blocks the node at the end of its grace period. */
+  get overdue(): Promise<void> {
+    return this.#overdue.promise;
+  }
+
+  startGrace(): void {
+    if (!this.#isStalled) return;
+    this.#timer ??= setTimeout(() => {
+      const text =
+        "A statement whose caller has ended still blocks this node, so run ends for a restart. No acknowledged write is lost";
+      this.#logger.log("error", "statement_abandoned", text);
+      this.#overdue.resolve();
+    }, GRACE_MS).unref();
+  }
+
+  /** Neither the node's `close` nor `process.exit` returns while the writer runs a statement. */
+  killIfRunning(): void {
+    const { running, isServing } = this.#hosted.node.connectionDeps.localWriter.statements;
+    if (this.#isStalled || running !== undefined || isServing) killOwnProcess();
+  }
 }

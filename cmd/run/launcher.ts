@@ -47,6 +47,11 @@ export class CommandLauncher implements Launcher {
     return existsSync(this.#local("application-listens"));
   }
 
+  get hasJob(): boolean {
+    const clients = this.#deps.hosted.clients.list();
+    return clients.some(({ launch, usesDatabase }) => launch === undefined && usesDatabase);
+  }
+
   rememberServer(): void {
     try {
       writeFileSync(this.#local("application-listens"), "", { mode: 0o600 });

@@ -17,7 +17,7 @@ import {
   hostApplicationNode,
 } from "../../pkg/wiring/sqlite/node/application-node.js";
 import { EXIT } from "../exit-codes.js";
-import { killIfInStatement, whenBlocked } from "./abandoned-statement.js";
+import { AbandonedStatement } from "./abandoned-statement.js";
 import type { RunOptions } from "./command-line.js";
 import { CommandLauncher } from "./launcher.js";
 import { handleSignals } from "./signals.js";
@@ -65,6 +65,7 @@ export async function runMember(
   const files = await ApplicationFiles.open(hosted, settings, logger).catch(closeAndThrow);
   const hasTables = async (): Promise<boolean> => (await progressOf(hosted.node)) > 0;
   launcher = new CommandLauncher({ hosted, files, settings, options, logger, hasTables });
+  const statement = new AbandonedStatement(hosted, logger);
   const started = new Supervisor({
     node: hosted.node,
     instances,
@@ -74,22 +75,23 @@ export async function runMember(
     clock: systemClock,
     timers: systemTimers,
     hasAutomaticFailover: config.mode !== "ha_standby" || config.ha.autoFailover,
+    onWriterLost: () => statement.startGrace(),
   });
   supervisor = started;
   hosted.importListeners.add(() => started.onImported());
   let isBlocked = false;
-  void whenBlocked(hosted, logger).then(() => {
+  void statement.overdue.then(() => {
     isBlocked = true;
     started.stop("SIGTERM");
   });
   const code = await supervise(hosted, started, instances).catch(closeAndThrow);
   started.stop("SIGTERM");
   await started.stopped;
-  if (isBlocked) killIfInStatement(hosted);
+  if (isBlocked) statement.killIfRunning();
   setTimeout(() => {
     const text = `Shutdown timed out after ${CLOSE_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`;
     logger.log("error", "stop_forced", text);
-    killIfInStatement(hosted);
+    statement.killIfRunning();
     process.exit(EXIT.internal);
   }, CLOSE_TIMEOUT_MS);
   await hosted.close();

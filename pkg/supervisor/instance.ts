@@ -7,7 +7,7 @@ export interface Instance {
   /** Resolves after `exited`, when no process is left. */
   readonly gone: Promise<void>;
   signal(signal: StopSignal | "SIGKILL" | "SIGSTOP" | "SIGCONT"): void;
-  /** Its `isWaiting` need not cover the cluster. */
+  /** Its `isWaiting` need not cover the cluster, and it has no `stall`. */
   observe(): Promise<Observation>;
   /** Closes its sessions. Idempotent. */
   fence(): void;
@@ -30,4 +30,6 @@ export interface Launcher {
   /** Whether the application has ever listened on `PORT`, as far as this member has stored it. */
   readonly hasListened: boolean;
   rememberServer(): void;
+  /** Whether a program outside the instance, such as that of `run --once`, is in a database call. */
+  readonly hasJob: boolean;
 }

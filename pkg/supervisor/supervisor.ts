@@ -24,6 +24,7 @@ import {
   pathDefectIn,
   reportStateProblems,
 } from "../replication/client/state-problems.js";
+import type { Health } from "../replication/replicator.js";
 import { type Cancel, delay, type RuntimeDeps } from "../runtime/index.js";
 import type { Leadership } from "../state-machine/leader-tasks.js";
 import { SUPERVISOR_RULES } from "./core/rules.js";
@@ -32,6 +33,7 @@ import {
   initialState,
   type Mandate,
   type NodeView,
+  type Observation,
   type Progress,
   type Report,
   type StopSignal,
@@ -59,7 +61,12 @@ export interface SupervisorDeps extends RuntimeDeps {
   /** False if the settings leave every change of the primary to an operator. */
   readonly hasAutomaticFailover: boolean;
   readonly launcher: Launcher;
+  /** RN-12: only the end of the process frees the node from a statement that does not end. */
+  onWriterLost(): void;
 }
+
+/** 0.9.0 omits `mayMigrate`. */
+type SurveyResponse = Report & SupervisorResponse & { readonly mayMigrate?: boolean };
 
 /** Runs the supervisor's core on a node. It responds to other members from its construction on. */
 export class Supervisor {
@@ -71,6 +78,7 @@ export class Supervisor {
   #preparation: AbortController | undefined;
   /** As of the last survey. */
   #others: readonly MemberApplication[] = [];
+  #mayOtherMigrate = false;
   /** Wakes the requests for a move. */
   #ended = deferred();
   #isStarted = false;
@@ -85,9 +93,10 @@ export class Supervisor {
     expectSupervisors(replicator);
     reportApplication(replicator, () => statusOf(this.#state, this.#options));
     reportStateProblems(replicator, () => problemsOf(this.#state, this.#options, this.#cluster()));
-    replicator.memberCalls.serve(SUPERVISOR_TOPIC, async (): Promise<SupervisorResponse> => {
+    replicator.memberCalls.serve(SUPERVISOR_TOPIC, async (): Promise<SurveyResponse> => {
       const view = await this.#view();
-      return { ...reportOf(this.#reading(), view), application: this.#application() };
+      const report = reportOf(this.#reading(), view);
+      return { ...report, application: this.#application(), mayMigrate: this.#mayMigrate() };
     });
     replicator.memberCalls.serve(MOVE_TOPIC, (request: MoveRequest) => this.#onMove(request));
   }
@@ -220,6 +229,9 @@ export class Supervisor {
       case "remember server":
         launcher.rememberServer();
         break;
+      case "writer lost":
+        this.#deps.onWriterLost();
+        break;
       case "take over":
         void this.#takeOver(effect.from, effect.hasCommand);
         break;
@@ -272,11 +284,26 @@ export class Supervisor {
       const seen = await instance.observe();
       if (!isRunning()) return;
       const isWaiting = seen.isWaiting || health?.state !== "ready";
-      this.#input({ kind: "observed", observation: { ...seen, isWaiting } });
+      const stall = health && this.#stallOf(health);
+      this.#input({ kind: "observed", observation: { ...seen, isWaiting, stall } });
       if (isRunning()) log.update(progress);
       const ms = progress.hasServed ? intervalMsMax : intervalMsMin + progress.ageMs * shareOfAge;
       await delay(timers, Math.min(ms, intervalMsMax));
     }
+  }
+
+  /** RN-12: the node does not know whose statement runs, so a migration anywhere excuses it. */
+  #stallOf({ nodeId, leaderId, problems }: Health): Observation["stall"] {
+    const { node, launcher } = this.#deps;
+    const leads = leaderId === nodeId || node.replicator.mode() === "standalone";
+    if (!leads || !problems?.some(({ code }) => code === "apply_stalled")) return undefined;
+    return launcher.hasJob || this.#mayOtherMigrate ? "excused" : "counted";
+  }
+
+  /** An instance that has not served yet is bounded by its own start timeout. */
+  #mayMigrate(): boolean {
+    const { phase } = this.#state;
+    return this.#deps.launcher.hasJob || (phase.name === "running" && !phase.progress.hasServed);
   }
 
   async #onMove(request: MoveRequest): Promise<MoveResponse> {
@@ -326,14 +353,14 @@ export class Supervisor {
   async #survey(): Promise<void> {
     const { memberCalls } = this.#deps.node.replicator;
     const reports = new Map<string, Report | undefined>();
-    type Response = Report & SupervisorResponse;
-    const responses = await memberCalls.call<Response>(
+    const responses = await memberCalls.call<SurveyResponse>(
       null,
       SUPERVISOR_TOPIC,
       {},
       REPORT_TIMEOUT_MS,
     );
     this.#others = responses.map(toMemberApplication);
+    this.#mayOtherMigrate = responses.some((one) => "value" in one && one.value.mayMigrate);
     for (const response of responses) {
       if ("value" in response) reports.set(response.node, response.value);
       else if (response.failure === "unsupported") reports.set(response.node, undefined);

@@ -173,9 +173,10 @@ it.for(["raft", "ha_standby"])(
 );
 
 describe("a server with a health check", () => {
-  async function serve(): Promise<Server[]> {
+  async function serve(settings = {}): Promise<Server[]> {
     const servers = [];
-    for (const env of await clusterEnvironments("raft")) servers.push(await Server.create(env));
+    for (const env of await clusterEnvironments("raft", settings))
+      servers.push(await Server.create(env));
     for (const server of servers) server.run(SERVER, ["--health-path", "/healthz", ...HANG]);
     const ordered = await servingFirst(servers);
     await until("all members are healthy", () => ordered[0].passes("/cluster/health"));
@@ -201,7 +202,7 @@ describe("a server with a health check", () => {
   });
 
   it("is not restarted by a migration in one synchronous call, or by a load", async () => {
-    const servers = await serve();
+    const servers = await serve({ NORNICDB_CLUSTER_APPLY_TIMEOUT: "1h" });
     const [leader] = servers;
     const before = startsOf(servers);
     const secondsOf = async (route: string): Promise<number> => {

@@ -35,6 +35,14 @@ export function memoryView(memory: NonNullable<ReadPass["memory"]>): NodeView {
   };
 }
 
+/** The values of the byte that shows another thread this one's reads. */
+const READS = { none: 0, running: 1, ended: 2 };
+
+/** Whether a read has run since the last call. A sample of one instant would miss short ones. */
+export function takeHasRead(isReading: Uint8Array): boolean {
+  return Atomics.compareExchange(isReading, 0, READS.ended, READS.none) !== READS.none;
+}
+
 /** Decides whether a thread other than the node's may read the replica without a barrier. */
 export class LocalReads {
   /** Each closes one connection to the file, and removes itself. */
@@ -47,7 +55,7 @@ export class LocalReads {
   #depth = 0;
   #pending: "nothing" | "recall" | "disconnect" = "nothing";
 
-  /** @param isReading - its one byte shows another thread whether a read runs */
+  /** @param isReading - one byte, for `takeHasRead` in another thread */
   constructor(isReading: Uint8Array = new Uint8Array(1)) {
     this.#isReading = isReading;
   }
@@ -90,7 +98,7 @@ export class LocalReads {
     }
     if (permit !== this.#permit) this.#closeConnections();
     this.#permit = permit;
-    this.#isReading[0] = 1;
+    this.#isReading[0] = READS.running;
     return true;
   }
 
@@ -102,7 +110,7 @@ export class LocalReads {
   leave(): void {
     invariant(this.#depth > 0, "only a held file is left");
     if (this.#depth === 1) {
-      this.#isReading[0] = 0;
+      this.#isReading[0] = READS.ended;
       if (!this.isRecalled) this.#view?.release(this.#permit);
     }
     this.#depth -= 1;
@@ -111,7 +119,7 @@ export class LocalReads {
 
   /** Ends the reads that will never `leave`. */
   abandonReads(): void {
-    this.#isReading[0] = 0;
+    this.#isReading[0] = READS.ended;
     this.#depth = 0;
     this.recall();
   }

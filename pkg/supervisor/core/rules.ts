@@ -1,5 +1,7 @@
 /** The supervisor's safety decisions. Simulations replace each with a bug, which they must detect. */
 
+import type { Observation } from "./state.js";
+
 export const SUPERVISOR_RULES = {
   /** RN-1: the term that restricts the writes of an instance. */
   fenceOf(term: number | undefined): number | undefined {
@@ -19,6 +21,11 @@ export const SUPERVISOR_RULES = {
   /** RN-9: whether the time since the last observation counts against an instance that does not serve. */
   countsAsDown({ isWaiting }: { readonly isWaiting: boolean }): boolean {
     return !isWaiting;
+  },
+
+  /** RN-12: whether the time since the last observation counts as a stall of the writer. */
+  countsAsStalled({ stall }: Pick<Observation, "stall">): boolean {
+    return stall === "counted";
   },
 
   /** RN-9: a worker may never listen, or compute for minutes. */

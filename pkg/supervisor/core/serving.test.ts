@@ -77,6 +77,31 @@ it("RN-9 a wait for the database, and a defect at the path, restart nothing", ()
   expect(observe(HUNG)).toBe(60);
 });
 
+it("RN-9 samples that miss a series of statements do not add up", () => {
+  for (const listener of ["own", "none"]) {
+    const { observe } = member(true, { hangTimeoutMs: 3_000, startTimeoutMs: 3_000 });
+    if (listener === "own") observe(SERVING, 1);
+    for (let round = 0; round < 10; round += 1) {
+      observe({ ...HUNG, listener, isWaiting: true }, 1);
+      expect(observe({ ...HUNG, listener }, 2)).toBeUndefined();
+    }
+    expect(observe({ ...HUNG, listener })).toBe(1);
+  }
+});
+
+it("RN-12 a stalled writer has the instance's timeout, without the time of a migration", () => {
+  const stalled = { ...SERVING, isWaiting: true, stall: "counted" };
+  const { observe, state } = member(true);
+  expect(observe({ ...stalled, listener: "none" })).toBe(601);
+  expect(state.isWriterLost).toBe(true);
+  observe(SERVING, 1);
+  expect(state.isWriterLost).toBe(false);
+  expect([observe(stalled, 60), observe(SERVING, 1), observe(stalled, 31)].join("")).toBe("");
+  expect(observe({ ...stalled, stall: "excused" })).toBeUndefined();
+  expect(observe(stalled)).toBe(30);
+  expect(member(false).observe({ ...stalled, listener: "none" })).toBeUndefined();
+});
+
 it("RN-9 a worker is restarted only on request, and a server unless that is off", () => {
   expect(member(false).observe(SILENT)).toBeUndefined();
   expect(member(false, { startTimeoutMs: 5_000 }).observe(SILENT)).toBe(5);

@@ -33,6 +33,8 @@ export function initialProgress(nowMs: number): Progress {
     ageMs: 0,
     servedMs: 0,
     downMs: 0,
+    blockedDownMs: 0,
+    stalledMs: 0,
     isStable: false,
   };
 }
@@ -55,13 +57,13 @@ export function recordObservation(
   const reason = notServing(seen, options);
   // The instance may have served until just now, and a timeout must not expire early.
   const wasServing = progress.seen !== undefined && !notServing(progress.seen, options);
+  recordStall(step, progress, seen, elapsedMs);
   progress.seen = seen;
   progress.seenAtMs = nowMs;
   progress.ageMs += elapsedMs;
   if (seen.listener === "own") recordListener(step, progress);
   if (reason === undefined) recordService(step, progress, elapsedMs);
-  else if (!wasServing && reason.kind !== "path" && rules.countsAsDown(seen))
-    progress.downMs += elapsedMs;
+  else if (!wasServing && reason.kind !== "path") recordOutage(step, progress, seen, elapsedMs);
   const isWorker = !isServer(step, progress);
   const isProven =
     reason === undefined
@@ -69,13 +71,50 @@ export function recordObservation(
       : isWorker && progress.ageMs >= limits.startMs;
   if (isProven && !progress.isStable) becomeStable(step, progress);
   const given = progress.hasServed ? options.hangTimeoutMs : options.startTimeoutMs;
-  if (reason === undefined || (given === undefined && !rules.restartsByDefault(!isWorker))) return;
+  if (given === undefined && !rules.restartsByDefault(!isWorker)) return;
   const limitMs = progress.hasServed
     ? (given ?? limits.hangMs)
     : (given ?? limits.startMs) * 2 ** state.startExpiries;
-  if (progress.downMs < limitMs) return;
+  const isLost = progress.stalledMs >= limitMs;
+  const cause = isLost ? "a statement has stalled the database's writer" : reason?.cause;
+  if (cause === undefined || !(isLost || progress.downMs >= limitMs)) return;
   if (!progress.hasServed) state.startExpiries += 1;
-  return `did not serve for ${limitMs / 1_000} s (${reason.cause})`;
+  if (isLost) {
+    state.isWriterLost = true;
+    step.effects.push({ kind: "writer lost" });
+  }
+  return `did not serve for ${limitMs / 1_000} s (${cause})`;
+}
+
+/** RN-9: an event loop that still runs statements has not hung, whatever earlier samples showed. */
+function recordOutage(
+  { options }: SupervisorStep,
+  progress: Progress,
+  seen: Observation,
+  elapsedMs: number,
+): void {
+  const isBlocked = seen.blockedMs >= BLOCKED_MS;
+  if (options.rules.countsAsDown(seen)) {
+    progress.downMs += elapsedMs;
+    progress.blockedDownMs = isBlocked ? progress.blockedDownMs + elapsedMs : 0;
+    return;
+  }
+  if (isBlocked) progress.downMs -= progress.blockedDownMs;
+  progress.blockedDownMs = 0;
+}
+
+/** RN-12: like the hang timeout, a stall counts from its first observation. */
+function recordStall(
+  { state, options }: SupervisorStep,
+  progress: Progress,
+  seen: Observation,
+  elapsedMs: number,
+): void {
+  if (seen.stall === undefined) {
+    progress.stalledMs = 0;
+    state.isWriterLost = false;
+  } else if (progress.seen?.stall !== undefined && options.rules.countsAsStalled(seen))
+    progress.stalledMs += elapsedMs;
 }
 
 export function recordListener(step: SupervisorStep, progress: Progress): void {
@@ -96,6 +135,7 @@ function recordService(step: SupervisorStep, progress: Progress, elapsedMs: numb
   else if (isQuick) state.startExpiries = 0;
   progress.hasServed = true;
   progress.downMs = 0;
+  progress.blockedDownMs = 0;
   state.hasFailedToStart = false;
 }
 

@@ -22,6 +22,8 @@ export interface Observation {
   readonly defect: { readonly cause: string; readonly isOfMember: boolean } | undefined;
   /** It is in a database call or a transaction, or the cluster accepts no writes. */
   readonly isWaiting: boolean;
+  /** Set while a statement stalls this leader's writer. It is `excused` if a migration may run it. */
+  readonly stall?: "counted" | "excused" | undefined;
 }
 
 /** The history of a running instance, from its observations. */
@@ -34,6 +36,10 @@ export interface Progress {
   servedMs: number;
   /** The time since it started or last served, without the time that it waited. */
   downMs: number;
+  /** The part of `downMs` during which its event loop has been blocked without a pause. */
+  blockedDownMs: number;
+  /** The counted time of the writer's current stall. */
+  stalledMs: number;
   isStable: boolean;
 }
 
@@ -107,6 +113,8 @@ export interface SupervisorState {
   startExpiries: number;
   /** The last instance has failed before it served. */
   hasFailedToStart: boolean;
+  /** A stall of the writer has outlasted the timeout, and has not been seen to end. */
+  isWriterLost: boolean;
   /** Consecutive starts that failed before they were stable. */
   failures: number;
   lastFailure: string | undefined;
@@ -149,6 +157,8 @@ export type SupervisorEffect =
   | { readonly kind: "failed"; readonly text: string; readonly restartMs: number }
   /** Stores `hasListened` for the next start of this member. */
   | { readonly kind: "remember server" }
+  /** A statement cannot be interrupted, so this process must end unless that statement does. */
+  | { readonly kind: "writer lost" }
   | { readonly kind: "succeeded" | "stopped" };
 
 export interface SupervisorSettings {
@@ -183,6 +193,7 @@ export function initialState(hasListened: boolean): SupervisorState {
     hasListened,
     startExpiries: 0,
     hasFailedToStart: false,
+    isWriterLost: false,
     failures: 0,
     lastFailure: undefined,
     restartAtMs: 0,

@@ -120,6 +120,7 @@ function onGrant(step: SupervisorStep, mandate: Mandate): void {
   state.mandate = mandate;
   state.restartAtMs = step.nowMs;
   state.leaderWithoutCommand = undefined;
+  state.isWriterLost = false;
   if (state.move?.term !== mandate.term) state.move = undefined;
   if (state.suspension === undefined) return;
   if (state.suspension.term === mandate.term) resume(step);
@@ -176,9 +177,9 @@ function onObservation(step: SupervisorStep, observation: Observation): void {
   const expiry = recordObservation(step, phase.progress, observation);
   if (expiry === undefined) return;
   countFailure(step, expiry, phase.progress.hasServed);
-  // A blocked event loop cannot handle the signal. Any other instance can finish its requests.
+  // A blocked event loop cannot handle the signal, and no request can finish without the writer.
   const { stopTimeoutMs, limits } = step.options;
-  const isBlocked = observation.blockedMs >= BLOCKED_MS;
+  const isBlocked = observation.blockedMs >= BLOCKED_MS || step.state.isWriterLost;
   terminate(step, "SIGTERM", isBlocked ? limits.fencedStopMs : stopTimeoutMs);
 }
 

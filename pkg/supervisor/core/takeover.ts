@@ -32,6 +32,8 @@ export function reportOf(step: Reading, view: NodeView): Report {
 
 function commandOf({ state, options }: Reading): Report["command"] {
   const { phase, failures, mandate, move, isStopping } = state;
+  // RN-12: a restart of the command does not end its statement.
+  if (state.isWriterLost && !move && !isStopping) return "failing";
   if (phase.name === "running") {
     const { seen, isStable } = phase.progress;
     return seen?.defect?.isOfMember ? "failing" : isStable ? "stable" : "other";

@@ -21,6 +21,14 @@ const ACTIONS = {
   load(ms) {
     for (const untilMs = Date.now() + ms; Date.now() < untilMs; block(200)) insert.run("load");
   },
+  // The pauses stand for an application that computes, or for a loaded machine.
+  reads(ms) {
+    for (const untilMs = Date.now() + ms; Date.now() < untilMs; block(200))
+      db.prepare("SELECT count(*) FROM visits").get();
+  },
+  endless: () =>
+    db.exec(`INSERT INTO visits WITH RECURSIVE n (i) AS
+      (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n WHERE i < 0`),
   transaction: (ms) => db.transaction(() => void (insert.run("open") && block(ms)))(),
   query: (ms) =>
     db

@@ -44,7 +44,7 @@ it("does not take another program's listener for its own", requires("linux"), as
   await server.serves();
 });
 
-it("RN-9 restarts a blocked event loop, unless a load, a transaction or a query blocks it", async () => {
+it("RN-9 restarts a blocked event loop, unless a load, a transaction or queries block it", async () => {
   const startsAfter = async (action: string) => {
     const server = await Server.create();
     server.run(SERVER, ["--hang-timeout", "3s"]);
@@ -57,8 +57,8 @@ it("RN-9 restarts a blocked event loop, unless a load, a transaction or a query 
     await server.serves();
     return server.starts;
   };
-  const actions = ["hang", "load", "transaction", "query"];
-  expect(await Promise.all(actions.map(startsAfter))).toEqual([2, 1, 1, 1]);
+  const actions = ["hang", "load", "transaction", "query", "reads"];
+  expect(await Promise.all(actions.map(startsAfter))).toEqual([2, 1, 1, 1, 1]);
 });
 
 it("RN-10 an application that writes its path without the preload does not serve, and stays", async () => {

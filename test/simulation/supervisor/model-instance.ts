@@ -1,3 +1,4 @@
+import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.js";
 import type { SeededRandom } from "../../../pkg/simulation/index.js";
 import type { Observation } from "../../../pkg/supervisor/core/state.js";
 import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
@@ -27,8 +28,13 @@ export class ModelInstance {
   /** Its event loop is blocked from then on. */
   hangsAtMs = Number.POSITIVE_INFINITY;
   checkFailsAtMs = Number.POSITIVE_INFINITY;
+  /** Its statement never ends, and stalls its member's writer. */
+  hasEndlessStatement = false;
   /** Until then, its event loop is blocked by a migration or a bulk load. */
   #load = { fromMs: 0, untilMs: 0 };
+  /** Until then, a job's migration stalls the writer. */
+  jobUntilMs = 0;
+  #samples = 0;
   readonly #listensAtMs: number;
 
   /** @param startMs - how long it needs to listen, apart from a migration */
@@ -58,17 +64,22 @@ export class ModelInstance {
   }
 
   isStalled(nowMs: number): boolean {
-    return nowMs >= Math.min(this.hangsAtMs, this.checkFailsAtMs);
+    return this.hasEndlessStatement || nowMs >= Math.min(this.hangsAtMs, this.checkFailsAtMs);
   }
 
   observe(nowMs: number): Omit<Observation, "defect"> {
-    const isWaiting = nowMs < this.#load.untilMs;
-    const blockedSinceMs = Math.min(this.hangsAtMs, isWaiting ? this.#load.fromMs : nowMs);
+    const isLoading = nowMs < this.#load.untilMs;
+    // Every third sample of a blocked event loop falls between two statements.
+    const isMissed = nowMs - this.#load.fromMs >= BLOCKED_MS && ++this.#samples % 3 === 0;
+    const stall = nowMs < this.jobUntilMs ? "excused" : undefined;
+    const isWaiting = (isLoading && !isMissed) || this.hasEndlessStatement || stall !== undefined;
+    const blockedSinceMs = Math.min(this.hangsAtMs, isLoading ? this.#load.fromMs : nowMs);
     return {
       listener: this.hasListened(nowMs) ? "own" : "none",
       blockedMs: nowMs - blockedSinceMs,
       checkFailure: nowMs >= this.checkFailsAtMs ? "status 500" : undefined,
       isWaiting,
+      stall: stall ?? (this.hasEndlessStatement ? "counted" : undefined),
     };
   }
 }

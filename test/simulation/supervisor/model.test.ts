@@ -8,7 +8,7 @@ const FIRST = Number(process.env.SIM_SEED ?? 1);
 const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);
 
 it.each(["raft", "pair", "primary region"] as const)(
-  "RN-1 RN-2 RN-4 RN-5 RN-8 RN-9 RN-10 RN-11 the core settles on one instance after any faults: %s",
+  "RN-1 RN-2 RN-4 RN-5 RN-8 RN-9 RN-10 RN-11 RN-12 the core settles on one instance after any faults: %s",
   (layout) => {
     for (const seed of seeds(runsOf(2_000)))
       expect(runModel(layout, seed), `seed ${seed}`).toEqual([]);
@@ -22,6 +22,8 @@ it.each([
   ["a restart during a migration", "needless restart", { countsAsDown: () => true }],
   ["a restart of a worker", "needless restart", { restartsByDefault: () => true }],
   ["a hang without a restart", "availability", { restartsByDefault: () => false }],
+  ["an endless statement that is excused", "availability", { countsAsStalled: () => false }],
+  ["a restart during a job", "needless restart", { countsAsStalled: () => true }],
   ["a missing takeover", "availability", { mayTakeOver: () => false }],
 ])("the model exposes %s", (_title, invariant, bug) => {
   onTestFinished(override(SUPERVISOR_RULES, bug));

@@ -201,6 +201,7 @@ class Member {
     const instance = this.instance as ModelInstance;
     if (effect.kind === "prepare") this.#prepare();
     else if (effect.kind === "remember server") model.knowsServer.add(this.id);
+    else if (effect.kind === "writer lost") this.#loseWriter();
     else if (effect.kind === "start") this.#start(effect.mandate.term);
     else if (effect.kind === "signal") {
       instance.isSignalled = true;
@@ -225,6 +226,13 @@ class Member {
         model.violate("planned stop", `${this.id} closes before its instance has ended`);
       model.restart(this);
     }
+  }
+
+  /** As `run`, which ends after a grace period. A successor must not have to wait for that. */
+  #loseWriter(): void {
+    if (reportOf(this.#reading(), this.view).command !== "failing")
+      this.model.violate("availability", `${this.id} invites no takeover without its writer`);
+    this.clock.after(10_000, () => this.model.restart(this));
   }
 
   #suspend(instance: ModelInstance): void {
@@ -378,6 +386,8 @@ class Model {
     random.pick([
       () => !this.isWorker && Object.assign(member.instance ?? {}, { [stall]: nowMs }),
       () => member.instance?.load(nowMs, 10 * LIMITS.hangMs),
+      () => !this.isWorker && Object.assign(member.instance ?? {}, { hasEndlessStatement: true }),
+      () => Object.assign(member.instance ?? {}, { jobUntilMs: nowMs + 10 * LIMITS.hangMs }),
       () => member.move(random.pick(all.filter((one) => one.isVoter))),
       () => Object.assign(member, { hasLostGuard: random.chance(1, 2) }),
       () => this.restart(member),

@@ -63,7 +63,9 @@ export class Machine {
       instances,
       settings: { stopTimeoutMs: STOP_TIMEOUT_MS, hangTimeoutMs: HANG_TIMEOUT_MS, port: 8080 },
       hasAutomaticFailover: true,
+      onWriterLost: () => world.violate("needless restart", `${this.name} gives up its writer`),
       launcher: {
+        hasJob: false,
         hasListened: false,
         rememberServer: () => {},
         prepare: async () => {},

@@ -19,6 +19,7 @@ import {
 import { connectToNode } from "../../../sqlite/drivers/link/socket-connection.js";
 import type { DriverCall } from "../../../sqlite/drivers/protocol.js";
 import { invalid } from "../../../sqlite/errors.js";
+import { takeHasRead } from "../../../sqlite/remote/local-reads.js";
 import { NO_RESPONSE } from "../../../sqlite/remote/protocol.js";
 import { requestNodeFromMainThread } from "../main-thread-node.js";
 import type { DriversRole, Post, RunningRole } from "./thread-messages.js";
@@ -35,7 +36,7 @@ export function serveDrivers(role: DriversRole, post: Post): RunningRole {
   const watchReads = (): void => {
     cancelWatch?.();
     cancelWatch = systemTimers.after(DRIVER_LIMITS.probeMs / 2, () => {
-      if (Atomics.load(role.isReading, 0) === 1) void link.call("alive", [true]);
+      if (takeHasRead(role.isReading)) void link.call("alive", [true]);
       watchReads();
     });
   };
