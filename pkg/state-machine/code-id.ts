@@ -1,19 +1,36 @@
 import { createHash } from "node:crypto";
+import { UNPROVEN } from "../replication/abort/core.js";
 import type { AnyDefinition } from "./application-state.js";
 import { FIRST_VERSION } from "./at-version.js";
+import type { SourceDigest } from "./source-digest.js";
 
 const ID_CHARS = 16;
 
 /**
- * SM-24: hashes what is known to decide a command's outcome. The source text of a function omits
- * the helpers and constants that it uses, for which the release id stands.
+ * SM-24: hashes what is known to decide a command's outcome. If the digest of the sources has a gap,
+ * only a release id makes the result a proof of equal code.
  */
-export function codeIdOf(definition: AnyDefinition<object>, releaseId: string = ""): string {
+export function codeIdOf(
+  definition: AnyDefinition<object>,
+  { hash: sources, gap }: SourceDigest,
+  releaseId: string = "",
+): string {
   const { version = FIRST_VERSION, commands = {}, errors = [] } = definition;
   const { initial, apply, migrate, snapshot, restore } = definition;
   // With `commands`, `apply` is the library's dispatcher.
   const handlers = definition.commands ? Object.entries(commands).flat() : [apply];
-  const parts = [version, releaseId, initial, migrate, snapshot, restore, ...handlers, ...errors];
+  const parts = [
+    version,
+    sources,
+    releaseId,
+    initial,
+    migrate,
+    snapshot,
+    restore,
+    ...handlers,
+    ...errors,
+  ];
   const hash = createHash("sha256").update(JSON.stringify(parts.map(String)));
-  return hash.digest("hex").slice(0, ID_CHARS);
+  const prefix = gap !== undefined && releaseId === "" ? UNPROVEN : "";
+  return prefix + hash.digest("hex").slice(0, ID_CHARS);
 }

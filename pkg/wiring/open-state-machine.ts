@@ -1,5 +1,6 @@
 import type { Config } from "../config/index.js";
 import { snapshotDirectory } from "../data-dir/layout.js";
+import { UNPROVEN } from "../replication/abort/core.js";
 import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type { Replicator } from "../replication/replicator.js";
 import type { Logger } from "../runtime/index.js";
@@ -15,6 +16,7 @@ import {
   type StateMachineDefinition,
   StateMachineNode,
 } from "../state-machine/index.js";
+import { digestOfProcess, type SourceDigest } from "../state-machine/source-digest.js";
 import { FirstVersion, settleVersion } from "../state-machine/versions.js";
 import { checkStateKind } from "./kinds/check-kind.js";
 import { DEFINED_KIND } from "./kinds/defined.js";
@@ -68,8 +70,9 @@ export async function openStateMachine<State extends object, Command, Result, Sn
   const definition = defineStateMachine(members);
   const options = readArguments(source, more, {});
   const config = toConfig(options, DEFINED_KIND);
+  const sources = digestOfProcess(config.cluster.releaseId !== undefined);
   return openNode(config, options, (system, onClosed) =>
-    openStateMachineOn(system, definition, config, { ...options, onClosed }),
+    openStateMachineOn(system, definition, config, { ...options, sources, onClosed }),
   );
 }
 
@@ -80,9 +83,14 @@ export async function openStateMachineOn<State extends object, Command, Result, 
   system: NodeSystem,
   definition: StateMachineDefinition<State, Command, Result, Snapshot>,
   config: Config,
-  options: CreateReplicatorOptions & { readonly logger: Logger; readonly onClosed?: () => void },
+  options: CreateReplicatorOptions & {
+    readonly logger: Logger;
+    /** By default, the node shares its program with the others, as in a simulation. */
+    readonly sources?: SourceDigest;
+    readonly onClosed?: () => void;
+  },
 ): Promise<ApplicationHandle<State, Command, Result>> {
-  const { logger, onClosed } = options;
+  const { logger, sources = { hash: "" }, onClosed } = options;
   checkStateKind(config, DEFINED_KIND, system.fileSystem);
   const store = await SnapshotStore.open({
     fileSystem: system.fileSystem,
@@ -119,7 +127,12 @@ export async function openStateMachineOn<State extends object, Command, Result, 
     segmentEntries: config.logKeeping.snapshotThresholdEntries,
     ...options.limits,
   };
-  const codeId = codeIdOf(definition, config.cluster.releaseId);
+  const codeId = codeIdOf(definition, sources, config.cluster.releaseId);
+  if (codeId.startsWith(UNPROVEN)) {
+    const text = `[replication] This release has no identity, because ${sources.gap}. After a crash at a command that throws, the cluster waits for an operator`;
+    const hint = "give each release its own NORNICDB_CLUSTER_RELEASE_ID";
+    logger.log("info", "release_unidentified", text, { hint });
+  }
   const all = { ...options, limits, kind: { ...DEFINED_KIND, codeId } };
   return withReplica(system, config, machine, all, async ({ replicator, start }) => {
     member = replicator;

@@ -13,6 +13,7 @@ import { SimWitness } from "../../pkg/simulation/sim-witness.js";
 import { sitesOf, WITNESS } from "../../pkg/simulation/topology.js";
 import { defineStateMachine } from "../../pkg/state-machine/definition.js";
 import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.js";
+import type { SourceDigest } from "../../pkg/state-machine/source-digest.js";
 import { preloadModes } from "../../pkg/wiring/create-replicator.js";
 import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
 import type { EmbeddedMode, LogLine } from "../harness/embedded-cluster.js";
@@ -46,6 +47,8 @@ export const store: Release = defineStateMachine({
 interface Host {
   config: Config;
   readonly disk: SimDisk;
+  /** The digest of the program at the node's next start. */
+  sources?: SourceDigest;
   process?: { clock: NodeTime; network: ProcessNetwork; node?: StoreNode } | undefined;
 }
 
@@ -144,7 +147,10 @@ export class ReleaseCluster {
       child: () => logger,
     };
     host.process = { ...system };
-    host.process.node = await openStateMachineOn(system, release, host.config, { logger });
+    host.process.node = await openStateMachineOn(system, release, host.config, {
+      logger,
+      sources: host.sources,
+    });
   }
 
   async stop(name: string, how: "close" | "kill" | "power" = "kill"): Promise<void> {

@@ -23,6 +23,7 @@ import {
   MEMBER_WAIT_MS,
   type Situation,
   stateOf,
+  UNPROVEN,
 } from "./core.js";
 import { Evidence, type EvidenceDeps } from "./evidence.js";
 
@@ -270,8 +271,10 @@ export class AbortMember {
 }
 
 function describe({ attempt, findings }: Inquiry, absent: readonly string[]): string {
-  const suspect =
-    attempt.kind === "exhausted" ? "with more memory or stack" : "with another release";
+  const release = attempt.codeId.startsWith(UNPROVEN)
+    ? "whose release is unknown without cluster.release_id"
+    : "with another release";
+  const suspect = attempt.kind === "exhausted" ? "with more memory or stack" : release;
   const cause = findings.wasPassed
     ? "but was executed earlier without an exception"
     : `and a former leader ${suspect} may have acknowledged it`;

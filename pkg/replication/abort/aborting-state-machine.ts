@@ -286,7 +286,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     logger.log("error", "acknowledged_command_aborted", text, {
       index,
       requestId: skipOf(command).request_id,
-      hint: "send the command again, and give each release its own NORNICDB_CLUSTER_RELEASE_ID",
+      hint: "send the command again; unless an operator gave it up, apply depends on something outside its code, so change NORNICDB_CLUSTER_RELEASE_ID whenever that changes",
     });
   }
 

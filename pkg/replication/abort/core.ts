@@ -23,6 +23,9 @@ export const MEMBER_WAIT_MS = 1_000;
 /** How long the members wait for a former leader's report before they report a problem. */
 const PROOF_WAIT_MS = 3_000;
 
+/** Begins a code identity that different programs may share. */
+export const UNPROVEN = "?";
+
 /** By timeline, an index after which its writer has acknowledged nothing, and never will. */
 export type Bounds = Readonly<Record<string, number>>;
 
@@ -62,7 +65,10 @@ export interface Attempt extends Position {
 export const ABORT_RULES = {
   /** Whether the timeline's writer must have thrown too. */
   threwToo: ({ code }: Timeline, { index, kind, codeId }: Attempt): boolean =>
-    kind === "repeatable" && code?.id === codeId && code.applied < index,
+    kind === "repeatable" &&
+    !codeId.startsWith(UNPROVEN) &&
+    code?.id === codeId &&
+    code.applied < index,
   /** Whether a node that loaded its state at `loaded` has itself executed the aborted command. */
   mustUndo: (index: number, loaded: number, applied: number): boolean =>
     loaded < index && index <= applied,

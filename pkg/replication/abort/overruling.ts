@@ -60,7 +60,7 @@ export class Overruling {
     if (clock.monotonicMs() - lastCommandMs >= COPY_USEFUL_MS) return false;
     const newest = newestTimeline();
     if (newest === undefined) return false;
-    // Without a release id, different code can have the same identity.
+    // Different code can have the same identity, if that is unproven.
     const isSameLeader = timeline !== undefined && keyOf(timeline) === keyOf(newest);
     return isSameLeader || (newest.code !== undefined && newest.code.id !== codeId);
   }

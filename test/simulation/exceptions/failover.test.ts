@@ -12,7 +12,7 @@ const accepts = () => {};
 const rejects = () => reject("CONFLICT", "no");
 const rejectsLate = (values) => values.set("late", "") && rejects();
 
-/** `onBad` is not part of the source text, so only a release id tells these releases apart. */
+/** `onBad` stands for something outside the sources, so only a release id tells these releases apart. */
 const releaseOf = (onBad) => ({
   initial: () => ({ values: new Map() }),
   apply({ values }, { key }) {
@@ -140,7 +140,7 @@ it("SM-31 a replay aborts no recorded command, even if the identity is unchanged
   expect(await cluster.read(keysOf)).toEqual([["before", "bad"]]);
 });
 
-it("SM-31 a returning leader reports a command that a hidden change of code has dropped", async () => {
+it("SM-31 a returning leader reports a command that a change outside the sources has dropped", async () => {
   const cluster = await start("raft", accepts, throws);
   const { index } = await cluster.run(cluster.node("a").apply(BAD, { requestId: "order-7" }));
   await cluster.stop("a");

@@ -20,6 +20,15 @@ it.each(["standalone", "raft", "ha_standby"] as const)(
   },
 );
 
+it.each(["sources", "sources under a stale id", "nothing"] as const)(
+  "SM-24 no survivor drops an acknowledged command if releases differ in %s",
+  async (identity) => {
+    for (let seed = FIRST; seed < FIRST + Math.ceil(COUNT / 6); seed += 1)
+      for (const mode of ["raft", "ha_standby"] as const)
+        await ExceptionRun.of(mode, seed, ["acknowledger"], identity);
+  },
+);
+
 const PLANTED_BUGS = [
   {
     bug: "survivors that need the lost leader's report",

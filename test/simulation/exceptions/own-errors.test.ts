@@ -110,16 +110,21 @@ it.each([
   expect(() => defineStateMachine({ ...bank, errors })).toThrow(message);
 });
 
-it("SM-24 the identity covers the version, the functions, the errors and the release id", () => {
+it("SM-24 the identity covers the version, the functions, the errors, the sources and the release id", () => {
+  const sources = { hash: "a" };
   const changes = [
     {},
     { version: 2 },
     { errors: [] },
     { commands: { ...bank.commands, bug() {} } },
   ];
-  const ids = [codeIdOf(bank, "r2"), ...changes.map((change) => codeIdOf({ ...bank, ...change }))];
+  const ids = [
+    codeIdOf(bank, sources, "r2"),
+    codeIdOf(bank, { hash: "b" }),
+    ...changes.map((change) => codeIdOf({ ...bank, ...change }, sources)),
+  ];
   expect(new Set(ids).size).toBe(ids.length);
-  expect(codeIdOf(withChecks(bank))).toBe(codeIdOf(bank));
+  expect(codeIdOf(withChecks(bank), sources)).toBe(codeIdOf(bank, sources));
 });
 
 it("SM-17 the checks name a command that returns a new state", async () => {

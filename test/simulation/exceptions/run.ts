@@ -52,9 +52,20 @@ const FAULTS = [
 export type Fault = (typeof FAULTS)[number];
 type Stop = "close" | "kill" | "power";
 
-/** What a release does with a bad command. The source text is equal, so this is also its release id. */
+/** What a release does with a bad command. The source text of the definition is equal in all. */
 const OTHER_RELEASES = ["accepts", "rejects", "rejects late", "throws too"] as const;
 type Behaviour = "throws" | (typeof OTHER_RELEASES)[number];
+
+/** What tells the releases apart: the digest of their sources, a release id, both, or nothing. */
+const IDENTITIES = {
+  sources: (name: string) => ({ sources: { hash: name }, releaseId: "" }),
+  "sources under a stale id": (name: string) => ({ sources: { hash: name }, releaseId: "stale" }),
+  "release id": (name: string) => ({ sources: { hash: "", gap: "hidden" }, releaseId: name }),
+  nothing: () => ({ sources: { hash: "", gap: "hidden" }, releaseId: "" }),
+};
+export type Identity = keyof typeof IDENTITIES;
+/** With these, equal code keeps the cluster serving. */
+const PROVEN: readonly Identity[] = ["sources", "sources under a stale id", "release id"];
 
 const releaseOf = (behaviour: Behaviour): Release => ({
   initial: () => ({ values: new Map(), migrations: [] }),
@@ -99,7 +110,10 @@ export class ExceptionRun {
   /** By node, since when it has lacked a state that its leader has. */
   readonly #waits = new Map<string, { readonly term: number; readonly sinceMs: number }>();
 
-  private constructor(cluster: ReleaseCluster, random: SeededRandom) {
+  readonly #identity: Identity;
+
+  private constructor(cluster: ReleaseCluster, random: SeededRandom, identity: Identity) {
+    this.#identity = identity;
     this.#cluster = cluster;
     this.#random = random;
   }
@@ -109,6 +123,7 @@ export class ExceptionRun {
     mode: EmbeddedMode,
     seed: number,
     faults: readonly Fault[] = FAULTS,
+    identity: Identity = PROVEN[Math.floor(seed / 2) % PROVEN.length],
   ): Promise<ExceptionRun> {
     const random = seededRandom(seed).fork("run");
     const hasBackup = seed % 5 === 1;
@@ -121,7 +136,7 @@ export class ExceptionRun {
       ...(seed % 3 === 0 && FREQUENT_COMPARISONS),
     };
     const cluster = new ReleaseCluster(mode, settings, seed);
-    const run = new ExceptionRun(cluster, random);
+    const run = new ExceptionRun(cluster, random, identity);
     const disableLags = enableLags();
     try {
       await run.#run(random.pick(faults));
@@ -183,7 +198,9 @@ export class ExceptionRun {
 
   #setRelease(name: string, behaviour: Behaviour): void {
     this.#releases.set(name, behaviour);
-    this.#cluster.setReleaseId(name, behaviour);
+    const { sources, releaseId } = IDENTITIES[this.#identity](behaviour);
+    this.#cluster.setReleaseId(name, releaseId);
+    this.#cluster.host(name).sources = sources;
   }
 
   #releaseAt(name: string): Release {
