@@ -408,17 +408,14 @@ describe("loadConfig", () => {
     expect(sentences({ NORNICDB_AUTH: '"u:p"' })).toContain("without quotes around it");
   });
 
-  it("rejects a short secret, and warns about a secret without TLS", () => {
+  it("rejects a short secret, and accepts a secret without TLS", () => {
     const env = { ...CLUSTER, NORNICDB_CLUSTER_SECRET: "short" };
     expect(sentences(env)).toBe("NORNICDB_CLUSTER_SECRET: has 5 bytes; at least 16 are needed");
     const secret = { NORNICDB_CLUSTER_SECRET: "0123456789abcdef" };
     const warningsOf = (more: Record<string, string>) =>
       renderProblems(loadConfig({ env: { ...CLUSTER, ...secret, ...more } }).warnings);
     const reachable = { NORNICDB_CLUSTER_BIND_ADDR: "192.0.2.1:7688" };
-    expect(warningsOf(reachable)).toContain(
-      "NORNICDB_CLUSTER_SECRET: authenticates peers but encrypts nothing",
-    );
-    expect(warningsOf({})).toBe("");
+    expect(warningsOf(reachable)).toBe("");
   });
 
   it.each(["HTTP", "BOLT", "SQL", "ADMIN", "HRANA"])(

@@ -249,13 +249,6 @@ function checkReachability(v: Values, report: Report): void {
     v["cluster.tls.verify_client"] &&
     !v["cluster.tls.insecure_skip_verify"];
   const secret = v["cluster.secret"] !== null || v["cluster.secret_file"] !== null;
-  if (secret && !v["cluster.tls.enabled"]) {
-    const setting = v["cluster.secret"] === null ? "cluster.secret_file" : "cluster.secret";
-    const sentence =
-      "authenticates peers but encrypts nothing: anyone on the network path can read all " +
-      `writes; ${name("cluster.tls.enabled")}=true encrypts them`;
-    report(setting, sentence, true);
-  }
   if (tls || secret || v["cluster.insecure"]) return;
   report(
     "cluster.bind_addr",

@@ -383,7 +383,7 @@ export const SETTINGS = {
   }),
   "cluster.secret": optional(
     secret,
-    "Secret shared by all nodes. It authenticates peers and their messages, but does not encrypt.",
+    "Secret shared by all nodes. It authenticates peers and encrypts their traffic.",
     {
       secret: true,
       modes: CLUSTERED,

@@ -5,7 +5,7 @@
  * Each peer has one connection per priority (urgent, normal, bulk), so order holds within a
  * priority and a large frame delays only its own connection. A handshake checks version, cluster
  * and identity. With a cluster secret, both sides prove by HMAC that they know it, and all later
- * traffic is authenticated with AES-GMAC tags; only TLS encrypts.
+ * traffic is encrypted and authenticated with AES-256-GCM.
  *
  * A request is encoded, queued on the connection for its priority, passed to the peer's handler and
  * matched to its response by correlation id. No request is handled before authentication, every

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
 import type { PeerMessage, TransportError } from "../../pkg/replication/ports/index.js";
-import type { LogFields, Metrics, Stream } from "../../pkg/runtime/index.js";
+import type { LogFields, Metrics, Network, Stream } from "../../pkg/runtime/index.js";
 import { SimNetwork } from "../../pkg/simulation/sim-network.js";
 import {
   type ClusterTransport,
@@ -70,6 +70,23 @@ export class TransportSimulation {
     });
     this.transports.push(transport);
     return transport;
+  }
+
+  /** A host's network, on which `relay` receives each write and returns the bytes to send. */
+  tapped(name: string, relay: (bytes: Uint8Array, stream: number) => Uint8Array): Network {
+    const host = this.network.host(name);
+    let count = 0;
+    const tap = (stream: Stream): Stream => {
+      const write = stream.write.bind(stream);
+      const number = count++;
+      stream.write = (bytes) => write(relay(bytes, number));
+      return stream;
+    };
+    return {
+      connect: async (...args) => tap(await host.connect(...args)),
+      listen: (address, options, onStream) =>
+        host.listen(address, options, (stream) => onStream(tap(stream))),
+    };
   }
 
   run<T>(promise: Promise<T>): Promise<T> {

@@ -14,9 +14,21 @@ import { ReplicationError } from "../errors.js";
 import { READ_HERE } from "../forwarding/index.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
-import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
+import {
+  type Entry,
+  FIRST_FORMAT,
+  MessageType,
+  type PeerConnection,
+  type PeerMessage,
+} from "../ports/index.js";
 import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import { SALVAGE_READ_BYTES } from "../salvage/salvage-files.js";
+import {
+  arbiterCeiling,
+  type Founding,
+  type LinkedClusters,
+  witnessFormats,
+} from "../upgrade/index.js";
 import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
 import { arbiterRehearsal } from "./arbiter-rehearsal.js";
@@ -323,6 +335,15 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   protected override rehearsals(): readonly Rehearsal[] {
     const primaryEpoch = this.host.state().follow?.epoch ?? 0;
     return [...super.rehearsals(), arbiterRehearsal(this.#deps.arbiter, primaryEpoch)];
+  }
+
+  protected override linkedFormats(): ReturnType<LinkedClusters> {
+    return witnessFormats(this.#deps.arbiter, this.#deps.level?.current ?? FIRST_FORMAT);
+  }
+
+  /** The first primary has acquired its lease, so it knows the witness's release. */
+  protected override founding(): Founding {
+    return { ...super.founding(), ceiling: () => arbiterCeiling(this.#deps.arbiter) };
   }
 
   protected override position() {

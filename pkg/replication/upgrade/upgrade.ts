@@ -21,15 +21,17 @@ export interface MemberResponse {
   readonly response: JsonValue | ReplicationError;
 }
 
+export interface LinkedFormat {
+  readonly name: string;
+  readonly role?: "witness";
+  readonly response: FormatInfo | ReplicationError;
+}
+
 /**
  * Asks each linked cluster (another cluster that receives this one's writes) for the highest format
- * level that all its members support.
+ * level that all its members support. A pair asks its witness.
  */
-export type LinkedClusters = (
-  timeoutMs: number,
-) => Promise<
-  readonly { readonly name: string; readonly response: FormatInfo | ReplicationError }[]
->;
+export type LinkedClusters = (timeoutMs: number) => Promise<readonly LinkedFormat[]>;
 
 export interface UpgradeDeps {
   /** This node's display name. */
@@ -57,6 +59,7 @@ const LINKED_TIMEOUT_MS = 5_000;
 
 interface MemberFormat {
   readonly node: string;
+  readonly role?: "witness";
   /**
    * Whether the member supports the new format level (`ready`), runs an older release (`old`) or
    * did not respond (`silent`).
@@ -70,7 +73,7 @@ interface MemberFormat {
 }
 
 /**
- * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level with a log entry
+ * UP-1 to UP-6: coordinates rolling upgrades. The leader raises the format level with a log entry
  * once every member supports the new level.
  */
 export class Upgrade {
@@ -218,11 +221,10 @@ export class Upgrade {
     const missing = [...members, ...neighbours].filter(({ state }) => state !== "ready");
     if (missing.length > 0) {
       const reasons = missing.map(({ node, reason }) => `${node} ${reason}`);
-      const lost = neighbours.length === 0 ? "" : ", or nornicctl region give-up a lost region";
       throw new ReplicationError(
         "CONFLICT",
         `the format stays at level ${format.level}: ${reasons.join("; ")}`,
-        { hint: `start the new version on every member, or remove it from the cluster${lost}` },
+        { hint: remedyFor(missing, neighbours) },
       );
     }
     if (toLeader !== undefined) return toLeader();
@@ -249,7 +251,10 @@ export class Upgrade {
     return {
       format,
       members: [own, ...others].sort((a, b) => (a.node < b.node ? -1 : 1)),
-      neighbours: linked.map(({ name, response }) => toMember(name, response, format.newest)),
+      neighbours: linked.map(({ name, role, response }) => ({
+        ...toMember(name, response, format.newest),
+        ...(role && { role }),
+      })),
     };
   }
 }
@@ -258,6 +263,14 @@ interface FormatSurvey {
   readonly format: FormatInfo;
   readonly members: readonly MemberFormat[];
   readonly neighbours: readonly MemberFormat[];
+}
+
+function remedyFor(missing: readonly MemberFormat[], neighbours: readonly MemberFormat[]): string {
+  if (missing.some(({ role }) => role === "witness"))
+    return "start the new version on the witness and on every member";
+  const hasRegions = neighbours.some(({ role }) => role === undefined);
+  const lost = hasRegions ? ", or nornicctl region give-up a lost region" : "";
+  return `start the new version on every member, or remove it from the cluster${lost}`;
 }
 
 function toStatus({ format, members, neighbours }: FormatSurvey) {

@@ -125,7 +125,7 @@ function toOpen(type: number, value: JsonValue): PeerPayload {
 }
 
 /**
- * Encodes one frame. Padding before and after it lets the connection add a length prefix and a MAC
+ * Encodes one frame. Padding before and after it lets the connection add a length prefix and a tag
  * without a copy.
  * @throws CodecError `UNENCODABLE` naming the field
  */

@@ -105,7 +105,7 @@ export class Acceptor {
       } else if (session.isRehearsal) {
         link.closeAfter(acceptTimeoutMs ?? handshakeTimeoutMs, "the rehearsal has ended");
       } else {
-        new Inbound(this.#context, link, this.#handler, session).serve(session.macs);
+        new Inbound(this.#context, link, this.#handler, session).serve(session.ciphers);
         this.#onPeer(session.peer);
       }
     } catch (error) {

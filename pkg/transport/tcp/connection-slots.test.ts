@@ -16,7 +16,11 @@ function link(): SlotLink & { readonly closed: boolean } {
   return made;
 }
 
-function claim(instance: string, lane: LaneName = "normal", cluster = "c"): Omit<Session, "macs"> {
+function claim(
+  instance: string,
+  lane: LaneName = "normal",
+  cluster = "c",
+): Omit<Session, "ciphers"> {
   return { peer: parseNodeId("a") as Session["peer"], cluster, lane, instance };
 }
 

@@ -18,7 +18,7 @@ interface Slot {
   readonly displaced: readonly string[];
 }
 
-type Claim = Omit<Session, "macs">;
+type Claim = Omit<Session, "ciphers">;
 
 /**
  * Tracks the newest connection per peer and lane. If two processes use the same node id, the

@@ -3,8 +3,8 @@ import { type PeerGate, TransportError, WRONG_KIND_HINT } from "../../replicatio
 import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
-import { bodyOf, encodeForLink, type Link, type RecordMacs } from "./link.js";
-import { derive, RecordMac, sameBytes, transcriptOf } from "./record-mac.js";
+import { bodyOf, encodeForLink, type Link, type RecordCiphers } from "./link.js";
+import { derive, RecordCipher, sameBytes, transcriptOf } from "./record-cipher.js";
 
 export const PROTOCOL_VERSION_MIN = 1;
 export const PROTOCOL_VERSION_MAX = 1;
@@ -32,9 +32,11 @@ export interface Session {
    * the same node.
    */
   readonly instance: string;
-  readonly macs: RecordMacs | undefined;
+  readonly ciphers: RecordCiphers | undefined;
   /** The kind of state that the accepting side announced. */
   readonly peerKind?: string | undefined;
+  /** Whether the accepting side's release can encrypt, even if this link has no secret. */
+  readonly canEncrypt?: boolean | undefined;
   /** Set if both sides report their histories. */
   readonly gate?: PeerGate | undefined;
   /** TR-57: the connection only tests the handshake. It carries no request and displaces no other. */
@@ -234,6 +236,16 @@ function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId)
   }
 }
 
+/**
+ * TR-60: rejects a peer that cannot encrypt, if the format level requires it. `checkLevel` does not
+ * cover a witness, or a command that dials from a stopped node.
+ */
+function checkEncryption(context: TransportContext, canEncrypt: boolean, peer: NodeId): void {
+  if (canEncrypt || !context.requiresEncryption) return;
+  const text = `the data has format level ${context.options.format?.current?.level}, which requires encryption, and the program of node "${peer}" cannot encrypt; start a newer version there`;
+  throw new Refusal("wrong_version", text);
+}
+
 function gateWith({ options }: TransportContext, fields: Fields): PeerGate | undefined {
   return fields.history === true ? options.gate : undefined;
 }
@@ -244,7 +256,7 @@ function nonce(context: TransportContext): string {
 
 /**
  * Values derived from one cluster secret for one connection: each side's proof (an HMAC showing
- * that it knows the secret) and each direction's MAC key.
+ * that it knows the secret) and each direction's key.
  */
 interface Keys {
   readonly secret: Uint8Array;
@@ -327,6 +339,7 @@ export function dialHandshake(
       instance: wanted.instance,
       ...(wanted.isRehearsal && { rehearsal: true }),
       ...traitsOf(context),
+      encrypts: true,
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
     const { peer, cluster } = checkIdentity(context, link, reply.fields);
@@ -341,23 +354,25 @@ export function dialHandshake(
     // The format levels of different kinds are not comparable.
     if (wanted.appliesNothing !== true && !wrongKind) checkLevel(context, reply.fields, peer);
     checkSecretUse(context, reply.fields);
+    const canEncrypt = reply.fields.encrypts === true;
+    if (!wrongKind) checkEncryption(context, canEncrypt, peer);
     const { lane, instance } = wanted;
     // Releases up to 0.6.0 would replace the lane's open connection once this one is authenticated.
     if (wanted.isRehearsal && reply.fields.rehearsal !== true)
-      return { peer, cluster, lane, instance, macs: undefined };
+      return { peer, cluster, lane, instance, ciphers: undefined };
     const ours = keysOf(context, transcriptOf(hello, reply.body));
     send(link, MessageType.auth, proofsToDial(ours));
     const { fields } = await expectFrame(link, MessageType.authReply);
     const keys = agreed(ours, "acceptProof", fields);
     if (wrongKind) throw wrongKind;
-    const macs = keys && {
+    const ciphers = keys && {
       secret: keys.secret,
-      outbound: new RecordMac(keys.dialKey),
-      inbound: new RecordMac(keys.acceptKey),
+      outbound: new RecordCipher(keys.dialKey, canEncrypt),
+      inbound: new RecordCipher(keys.acceptKey, canEncrypt),
     };
     const gate = gateWith(context, reply.fields);
     const peerKind = typeof reply.fields.kind === "string" ? reply.fields.kind : undefined;
-    return { peer, cluster, lane, instance, macs, gate, peerKind };
+    return { peer, cluster, lane, instance, ciphers, gate, peerKind, canEncrypt };
   });
 }
 
@@ -372,7 +387,7 @@ export function dialHandshake(
 export function acceptHandshake(
   context: TransportContext,
   link: Link,
-  claim: (session: Omit<Session, "macs">) => boolean,
+  claim: (session: Omit<Session, "ciphers">) => boolean,
 ): Promise<Session | { readonly legacy: Uint8Array }> {
   return guarded(context, link, async () => {
     const { options } = context;
@@ -396,6 +411,8 @@ export function acceptHandshake(
     const wrongKind = kindRefusal(context, fields, peer);
     if (!wrongKind) checkLevel(context, fields, peer);
     checkSecretUse(context, fields);
+    const canEncrypt = fields.encrypts === true;
+    if (!wrongKind) checkEncryption(context, canEncrypt, peer);
     const isRehearsal = fields.rehearsal === true;
     const reply = send(link, MessageType.helloReply, {
       ...(isRehearsal && { rehearsal: true }),
@@ -405,6 +422,7 @@ export function acceptHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       ...traitsOf(context),
+      ...(canEncrypt && { encrypts: true }),
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));
     const auth = await expectFrame(link, MessageType.auth);
@@ -416,11 +434,11 @@ export function acceptHandshake(
     }
     send(link, MessageType.authReply, { proof: hex(keys?.acceptProof) });
     if (wrongKind) throw wrongKind;
-    const macs = keys && {
+    const ciphers = keys && {
       secret: keys.secret,
-      outbound: new RecordMac(keys.acceptKey),
-      inbound: new RecordMac(keys.dialKey),
+      outbound: new RecordCipher(keys.acceptKey, canEncrypt),
+      inbound: new RecordCipher(keys.dialKey, canEncrypt),
     };
-    return { peer, cluster, lane, instance, macs, gate: gateWith(context, fields), isRehearsal };
+    return { peer, cluster, lane, instance, ciphers, gate: gateWith(context, fields), isRehearsal };
   });
 }

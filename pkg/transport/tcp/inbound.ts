@@ -5,7 +5,7 @@ import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import type { TransportContext } from "./context.js";
 import type { Session } from "./handshake.js";
 import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
-import { encodeForLink, isSmallEnough, type Link, type RecordMacs } from "./link.js";
+import { encodeForLink, isSmallEnough, type Link, type RecordCiphers } from "./link.js";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
 /** A quarter of the shortest timeout of an append. */
@@ -53,11 +53,11 @@ export class Inbound {
     this.#histories = session?.gate && new HistoryExchange(session.gate, link, session.peer);
   }
 
-  serve(macs: RecordMacs | undefined, first?: Uint8Array): void {
+  serve(ciphers: RecordCiphers | undefined, first?: Uint8Array): void {
     if (first !== undefined) this.#onBody(first);
     this.#link.open(
       { onBody: (json) => this.#onBody(json), onPartialFrame: () => this.#reportProgress() },
-      macs,
+      ciphers,
     );
   }
 

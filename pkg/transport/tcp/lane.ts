@@ -51,6 +51,7 @@ type State = "idle" | "dialing" | "ready" | "waiting" | "closed";
 /** The outbound connection to one peer for one priority, with automatic reconnection. */
 export class Lane {
   peerKind: string | undefined;
+  canEncrypt: boolean | undefined;
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
   #state: State = "idle";
@@ -172,6 +173,7 @@ export class Lane {
       const session = await dialHandshake(this.#context, link, this.#target);
       this.#hasHandshaken = true;
       this.peerKind = session.peerKind;
+      this.canEncrypt = session.canEncrypt;
       return session;
     } catch (error) {
       if (silent && mayBeLegacy) return undefined;
@@ -211,7 +213,7 @@ export class Lane {
         link.send(encodeForLink({ type: MessageType.ping, payload: null }));
     };
     link.whenClosed((reason) => this.#lost(new TransportError("DISCONNECTED", this.#text(reason))));
-    link.open({ onBody: (json) => this.#onBody(link, json), onInterval }, session?.macs);
+    link.open({ onBody: (json) => this.#onBody(link, json), onInterval }, session?.ciphers);
     this.#pump();
   }
 

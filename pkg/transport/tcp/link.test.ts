@@ -10,8 +10,8 @@ import {
 import { decodeEnvelope } from "../codec/envelope.js";
 import { FrameParser, writeFrameHeader } from "../frame/frame-parser.js";
 import { TransportContext } from "./context.js";
-import { bodyOf, encodeForLink, Link, type RecordMacs } from "./link.js";
-import { RecordMac, TAG_BYTES } from "./record-mac.js";
+import { bodyOf, encodeForLink, Link, type RecordCiphers } from "./link.js";
+import { RecordCipher, TAG_BYTES } from "./record-cipher.js";
 
 /**
  * A fake stream that records writes, can signal backpressure, and delivers what the test pushes.
@@ -45,10 +45,10 @@ class Pipe implements Stream {
 }
 
 const SECRET = new Uint8Array(16);
-const macs = (): RecordMacs => ({
+const ciphers = (): RecordCiphers => ({
   secret: SECRET,
-  outbound: new RecordMac(Buffer.alloc(32, 1)),
-  inbound: new RecordMac(Buffer.alloc(32, 2)),
+  outbound: new RecordCipher(Buffer.alloc(32, 1), true),
+  inbound: new RecordCipher(Buffer.alloc(32, 2), true),
 });
 
 function make(): { link: Link; pipe: Pipe; rejected: string[]; timers: (() => void)[] } {
@@ -83,25 +83,25 @@ const idOf = (json: Uint8Array) => decodeEnvelope(json).id;
 const turn = () => new Promise<void>((resolve) => queueMicrotask(resolve));
 
 /** Builds an authenticated record as the peer would. */
-function record(peer: RecordMac, content: Uint8Array): Buffer {
+function record(peer: RecordCipher, content: Uint8Array): Buffer {
   const bytes = Buffer.alloc(4 + content.length + TAG_BYTES);
   writeFrameHeader(bytes, bytes.length - 4);
   bytes.set(content, 4);
-  peer.sign(bytes.subarray(4));
+  peer.seal(bytes.subarray(4));
   return bytes;
 }
 
 describe("link", () => {
   it("TR-35 coalesces the small frames of one tick into one write and tag, in order", async () => {
     const { link, pipe } = make();
-    link.open({ onBody: () => {} }, macs());
+    link.open({ onBody: () => {} }, ciphers());
     for (let id = 1; id <= 100; id++) link.send(message(id, "small"));
     expect(pipe.written).toHaveLength(0);
     await turn();
     expect(pipe.written).toHaveLength(1);
     const [only] = pipe.frames();
     const ids: unknown[] = [];
-    const text = new RecordMac(Buffer.alloc(32, 1)).verify(only as Buffer) as Uint8Array;
+    const text = new RecordCipher(Buffer.alloc(32, 1), true).open(only as Buffer) as Uint8Array;
     new FrameParser().push(text, (json) => ids.push(idOf(json)));
     expect(ids).toEqual(Array.from({ length: 100 }, (_, i) => i + 1));
   });
@@ -114,7 +114,7 @@ describe("link", () => {
     expect(pipe.frames().map(idOf)).toEqual([1]);
   });
 
-  it.each([macs, () => undefined])(
+  it.each([ciphers, () => undefined])(
     "queues and counts frames under backpressure, and sends them in order (FC-136)",
     async (keys) => {
       const { link, pipe } = make();
@@ -128,12 +128,12 @@ describe("link", () => {
       pipe.takes = true;
       pipe.handlers?.onDrain();
       expect(link.unsentBytes).toBe(0);
-      const inbound = keys() && new RecordMac(Buffer.alloc(32, 1));
+      const inbound = keys() && new RecordCipher(Buffer.alloc(32, 1), true);
       const ids: unknown[] = [];
       for (const body of pipe.frames()) {
         if (inbound === undefined) ids.push(idOf(body));
         else {
-          const text = inbound.verify(body) as Uint8Array;
+          const text = inbound.open(body) as Uint8Array;
           new FrameParser().push(text, (json) => ids.push(idOf(json)));
         }
       }
@@ -141,19 +141,19 @@ describe("link", () => {
     },
   );
 
-  it("TR-35 frames queued before the keys were set are sent without a MAC, even if delayed", async () => {
+  it("TR-35 frames queued before the keys were set are sent outside a record, even if delayed", async () => {
     const { link, pipe } = make();
     pipe.takes = false;
     link.send(message(1, "first"));
     await turn();
     link.send(message(2, "still open"));
-    link.open({ onBody: () => {} }, macs());
+    link.open({ onBody: () => {} }, ciphers());
     link.send(message(3, "sealed"));
     pipe.takes = true;
     pipe.handlers?.onDrain();
     const [first, second, third] = pipe.frames() as [Buffer, Buffer, Buffer];
     expect([idOf(first), idOf(second)]).toEqual([1, 2]);
-    const text = new RecordMac(Buffer.alloc(32, 1)).verify(third) as Uint8Array;
+    const text = new RecordCipher(Buffer.alloc(32, 1), true).open(third) as Uint8Array;
     expect(idOf(text.subarray(4))).toBe(3);
   });
 
@@ -164,10 +164,10 @@ describe("link", () => {
   ])("TR-35 a sealed frame %s closes the link", (_, reason, spoil) => {
     const { link, pipe, rejected } = make();
     let delivered = 0;
-    link.open({ onBody: () => delivered++ }, macs());
+    link.open({ onBody: () => delivered++ }, ciphers());
     const whole = message(1, "x");
     const frame = whole.subarray(4, whole.length - TAG_BYTES);
-    const peer = new RecordMac(Buffer.alloc(32, 2));
+    const peer = new RecordCipher(Buffer.alloc(32, 2), true);
     pipe.handlers?.onData(record(peer, frame));
     expect(delivered).toBe(1);
     pipe.handlers?.onData(record(peer, spoil(frame)));
@@ -176,7 +176,7 @@ describe("link", () => {
   });
 
   it("delivers no frames after one that closes the link, whatever record carries them", () => {
-    for (const keys of [macs(), undefined]) {
+    for (const keys of [ciphers(), undefined]) {
       const { link, pipe } = make();
       const ids: unknown[] = [];
       const onBody = (json: Uint8Array) => {
@@ -190,7 +190,9 @@ describe("link", () => {
           return whole.subarray(4, whole.length - TAG_BYTES);
         }),
       );
-      pipe.handlers?.onData(keys ? record(new RecordMac(Buffer.alloc(32, 2)), frames) : frames);
+      pipe.handlers?.onData(
+        keys ? record(new RecordCipher(Buffer.alloc(32, 2), true), frames) : frames,
+      );
       expect(ids).toEqual([1]);
     }
   });

@@ -8,7 +8,7 @@ import {
   writeFrameHeader,
 } from "../frame/frame-parser.js";
 import type { RejectReason, TransportContext } from "./context.js";
-import { type RecordMac, TAG_BYTES } from "./record-mac.js";
+import { type RecordCipher, TAG_BYTES } from "./record-cipher.js";
 import { isTlsFailure } from "./tls-failure.js";
 
 /** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */
@@ -31,8 +31,9 @@ const NOTHING = Buffer.alloc(0);
 
 /**
  * Encodes a message as a frame for `Link.send`. With a cluster secret, frames are sent inside
- * records: a length prefix, one or more frames and a MAC tag. The buffer reserves space for the
- * prefix and the tag, so that a single frame can be sent as a record without copying.
+ * records: a length prefix, one or more frames and a tag. The buffer reserves space for the
+ * prefix and the tag, so that a single frame can be encrypted in place. It can therefore be sent
+ * only once.
  */
 export function encodeForLink(message: Envelope): Buffer {
   return encodeFrame(message, { before: FRAME_HEADER_BYTES, after: TAG_BYTES });
@@ -61,16 +62,16 @@ export interface LinkHandlers {
   onInterval?(quiet: boolean): void;
 }
 
-export interface RecordMacs {
+export interface RecordCiphers {
   /**
-   * The cluster secret that authenticated the peer. The MAC keys of both directions derive from it.
+   * The cluster secret that authenticated the peer. The keys of both directions derive from it.
    */
   readonly secret: Uint8Array;
-  readonly outbound: RecordMac;
-  readonly inbound: RecordMac;
+  readonly outbound: RecordCipher;
+  readonly inbound: RecordCipher;
 }
 
-/** Sends and receives frames on one stream, with write coalescing, MACs and a liveness check. */
+/** Sends and receives frames on one stream, with write coalescing, encryption and a liveness check. */
 export class Link {
   readonly remote: string;
   readonly peerNames: readonly string[];
@@ -82,7 +83,7 @@ export class Link {
   readonly #recordParser = new FrameParser();
   #inbox: Uint8Array[] = [];
   #handlers: LinkHandlers | undefined;
-  #macs: RecordMacs | undefined;
+  #ciphers: RecordCiphers | undefined;
   /** Frames waiting to be written, after the remainder of any partly written record. */
   #queue: Buffer[] = [];
   #queuedBytes = 0;
@@ -163,14 +164,14 @@ export class Link {
   }
 
   /**
-   * Ends the handshake phase: frames now go to `handlers`, and are authenticated if keys are given.
+   * Ends the handshake phase: frames now go to `handlers`, inside records if ciphers are given.
    */
-  open(handlers: LinkHandlers, macs: RecordMacs | undefined): void {
+  open(handlers: LinkHandlers, ciphers: RecordCiphers | undefined): void {
     if (this.closed) return;
     this.#rest = Buffer.concat([this.#rest, ...this.#queue.splice(0).map(plain)]);
     this.#queuedBytes = 0;
-    this.#macs = macs;
-    this.#parser.bytesMax = macs === undefined ? FRAME_BYTES_MAX : RECORD_BYTES_MAX;
+    this.#ciphers = ciphers;
+    this.#parser.bytesMax = ciphers === undefined ? FRAME_BYTES_MAX : RECORD_BYTES_MAX;
     this.#handlers = handlers;
     this.#startInterval();
     for (const body of this.#inbox.splice(0)) this.#checked(() => this.#deliver(body));
@@ -207,8 +208,15 @@ export class Link {
 
   /** TR-49: revoking a secret also closes the links that it authenticated. */
   #checkSecret(): void {
-    if (this.#macs === undefined || this.#context.acceptsSecret(this.#macs.secret)) return;
-    this.close("the connection used a cluster secret that is no longer accepted");
+    if (this.#ciphers === undefined) return;
+    if (!this.#context.acceptsSecret(this.#ciphers.secret))
+      this.close("the connection used a cluster secret that is no longer accepted");
+    else if (this.#lacksEncryption()) this.close("the format level now requires encryption");
+  }
+
+  /** TR-60: the level may rise after the handshake. The link then sends nothing until it closes. */
+  #lacksEncryption(): boolean {
+    return this.#ciphers?.outbound.encrypts === false && this.#context.requiresEncryption;
   }
 
   #onData(bytes: Uint8Array): void {
@@ -234,8 +242,8 @@ export class Link {
       if (this.#inbox.length > (legacy ? LEGACY_FRAMES_MAX : HANDSHAKE_FRAMES_MAX))
         this.reject("protocol", "too many frames before the handshake");
       this.#wake?.();
-    } else if (this.#macs === undefined) this.#handlers.onBody(body);
-    else this.#deliverRecord(this.#macs.inbound.verify(body), this.#handlers);
+    } else if (this.#ciphers === undefined) this.#handlers.onBody(body);
+    else this.#deliverRecord(this.#ciphers.inbound.open(body), this.#handlers);
   }
 
   #deliverRecord(frames: Uint8Array | undefined, handlers: LinkHandlers): void {
@@ -270,7 +278,7 @@ export class Link {
   #write(): void {
     while (this.#writable && !this.closed) {
       if (this.#rest.length === 0) {
-        if (this.#queue.length === 0) return;
+        if (this.#queue.length === 0 || this.#lacksEncryption()) return;
         this.#rest = this.#nextRecord();
       }
       const isLast = this.#rest.length <= CHUNK_BYTES_MAX;
@@ -282,7 +290,7 @@ export class Link {
   }
 
   /**
-   * Builds the next record, the unit that one MAC authenticates. A single frame is used in place;
+   * Builds the next record, the unit that one tag authenticates. A single frame is used in place;
    * several small frames are copied into one buffer.
    */
   #nextRecord(): Buffer {
@@ -296,9 +304,9 @@ export class Link {
     }
     const frames = this.#queue.splice(0, count);
     const record = count === 1 ? (frames[0] as Buffer) : joined(frames, bytes);
-    if (this.#macs === undefined) return plain(record);
+    if (this.#ciphers === undefined) return plain(record);
     writeFrameHeader(record, bytes + TAG_BYTES);
-    this.#macs.outbound.sign(record.subarray(FRAME_HEADER_BYTES));
+    this.#ciphers.outbound.seal(record.subarray(FRAME_HEADER_BYTES));
     return record;
   }
 

@@ -73,7 +73,7 @@ export interface TransportOptions {
    */
   readonly everyCluster?: boolean | undefined;
   readonly listen: Address;
-  /** At least 16 bytes. With a secret, all traffic is authenticated with a MAC. */
+  /** At least 16 bytes. With a secret, all traffic is authenticated and encrypted. */
   readonly secret?: Uint8Array | undefined;
   /**
    * The previous cluster secret, still accepted from peers during a rotation. Requires `secret`.

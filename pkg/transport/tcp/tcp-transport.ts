@@ -221,6 +221,10 @@ class Peer implements PeerConnection {
     return this.#lanes.normal.peerKind;
   }
 
+  get canEncrypt(): boolean | undefined {
+    return this.#lanes.urgent.canEncrypt;
+  }
+
   get kindConflict(): string | undefined {
     return this.#lanes.normal.kindConflict;
   }

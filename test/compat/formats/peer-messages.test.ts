@@ -1,3 +1,4 @@
+import { createHash, createHmac, subtle } from "node:crypto";
 import { expect, it } from "vitest";
 import { type NodeId, type RegionId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import {
@@ -64,7 +65,6 @@ import {
   replyToPeer as encodeVerifyReply,
   requestToPeer as encodeVerifyRequest,
 } from "../../../pkg/replication/verification/wire.js";
-import type { Network, Stream } from "../../../pkg/runtime/index.js";
 import { FRAME_HEADER_BYTES } from "../../../pkg/transport/frame/frame-parser.js";
 import { decodeEnvelope, encodeFrame } from "../../../pkg/transport/index.js";
 import { SECRET, TransportSimulation } from "../../simulation/transport-simulation.js";
@@ -461,29 +461,21 @@ it("admin commands and control messages keep their bytes", async () => {
   expectFixture("control-messages", frames);
 });
 
-it.each([
-  ["with a secret", SECRET],
-  ["without a secret", undefined],
-])("the handshake, errors and pings keep their bytes %s", async (title, secret) => {
+const SECRETS = [
+  ["with-a-secret", SECRET],
+  ["without-a-secret", undefined],
+] as const;
+
+/** The nodes n1 and n2, and what each has written. n2 listens, and fails every request. */
+async function recordedNodes(secret: Uint8Array | undefined) {
   const world = new TransportSimulation();
-  const frames: Cases = {};
-  const recorded = (name: string, stream: Stream): Stream => {
-    const write = stream.write.bind(stream);
-    stream.write = (frame) => {
-      const type = /"t":(\d+)/.exec(Buffer.from(frame).toString("latin1"))?.[1];
-      frames[`${name} sends type ${type}`] ??= Buffer.from(frame);
-      return write(frame);
-    };
-    return stream;
-  };
-  const node = (name: string) => {
-    const host = world.network.host(name);
-    const network: Network = {
-      connect: async (...args) => recorded(name, await host.connect(...args)),
-      listen: (address, options, onStream) =>
-        host.listen(address, options, (stream) => onStream(recorded(name, stream))),
-    };
-    // Constant nonces make the proofs and the frame MACs reproducible.
+  const written = { n1: [] as Buffer[], n2: [] as Buffer[] };
+  const node = (name: "n1" | "n2") => {
+    const network = world.tapped(name, (bytes, stream) => {
+      if (stream === 0) written[name].push(Buffer.from(bytes));
+      return bytes;
+    });
+    // Constant nonces make the proofs and the keys reproducible.
     const random = Object.create(world.random, {
       bytes: { value: (count: number) => new Uint8Array(count).fill(name.charCodeAt(1)) },
     });
@@ -491,13 +483,52 @@ it.each([
     return world.node(name, { network, random, format, secret, insecure: secret === undefined });
   };
   await world.run(node("n2").listen(() => Promise.reject(new ReplicationError("INVALID", "why"))));
+  return { world, written, node };
+}
+
+it.each(SECRETS)("the handshake, errors and pings keep their bytes %s", async (title, secret) => {
+  const { world, written, node } = await recordedNodes(secret);
   const connection = node("n1").connect({ id: N2, address: "n2:7688" });
   const request = { type: MessageType.fullSync, payload: { epoch, min_index: 9 } };
-  await expect(world.run(connection.call(request, { timeoutMs: 1_000 }))).rejects.toThrow();
+  const call = connection.call(request, { timeoutMs: 1_000, priority: "urgent" });
+  await expect(world.run(call)).rejects.toThrow("why");
   await world.time.advance(3_000);
   await world.end();
-  expectFixture(`handshake-${title.replaceAll(" ", "-")}`, frames);
+  const frames: Cases = {};
+  for (const [name, writes] of Object.entries(written))
+    for (const [at, step] of ["hello", "proof", "call", "ping"].entries())
+      frames[`${name} ${step}`] = writes[at] as Buffer;
+  expectFixture(`handshake-level-14-${title}`, frames);
 });
+
+it("TR-59 the pinned records decrypt as the manual specifies", async () => {
+  const pinned = readFixture("handshake-level-14-with-a-secret");
+  const body = (name: string) => (pinned.get(name) as Buffer).subarray(4);
+  const sha256 = (...parts: Buffer[]) => createHash("sha256").update(Buffer.concat(parts)).digest();
+  const transcript = sha256(sha256(body("n1 hello")), body("n2 hello"));
+  const hmac = createHmac("sha256", SECRET).update("nornic transport 1 dial key\n");
+  const raw = hmac.update(transcript).digest();
+  const key = await subtle.importKey("raw", raw, "AES-GCM", false, ["decrypt"]);
+  const iv = Buffer.from("000000000000000000000001", "hex");
+  const text = await subtle.decrypt({ name: "AES-GCM", iv }, key, body("n1 ping"));
+  expect(Buffer.from(text).subarray(4).toString()).toBe('{"t":24,"p":null}');
+});
+
+it.each(SECRETS)(
+  "a dialer of 0.9.0 receives the bytes of its release %s",
+  async (title, secret) => {
+    const { world, written } = await recordedNodes(secret);
+    const pinned = readFixture(`handshake-${title}`);
+    const { stream } = await world.raw("n2");
+    // The pinned call belongs to another lane, whose keys differ.
+    for (const type of [19, 22, 24]) {
+      stream.write(pinned.get(`n1 sends type ${type}`) as Buffer);
+      await world.time.advance(50);
+    }
+    expect(written.n2).toEqual([20, 23, 25].map((type) => pinned.get(`n2 sends type ${type}`)));
+    await world.end();
+  },
+);
 
 it("message types keep their codes", () => {
   expect(Object.values(MessageType)).toEqual(Array.from({ length: 54 }, (_, at) => at + 1));

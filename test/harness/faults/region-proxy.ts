@@ -13,6 +13,8 @@ export class RegionProxy {
   bytesPerMs = 0;
   /** Total bytes forwarded, in both directions. */
   bytes = 0;
+  /** Receives the forwarded bytes, if it is set. */
+  recorded: Buffer[] | undefined;
   #isPartitioned = false;
   readonly #server: Server;
   readonly #targetPort: number;
@@ -108,6 +110,7 @@ class Pipe {
   flush(): void {
     for (const bytes of this.#buffered) {
       this.#proxy.bytes += bytes.length;
+      this.#proxy.recorded?.push(bytes);
       if (!this.#target.destroyed) this.#target.write(bytes);
     }
     this.#buffered = [];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { derive, RecordMac, sameBytes, TAG_BYTES, transcriptOf } from "./record-mac.js";
+import { derive, RecordCipher, sameBytes, TAG_BYTES, transcriptOf } from "./record-cipher.js";
 
 const key = Buffer.alloc(32, 3);
 
@@ -7,45 +7,57 @@ function record(text: string): Buffer {
   return Buffer.concat([Buffer.from(text), Buffer.alloc(TAG_BYTES)]);
 }
 
-function signed(mac: RecordMac, text: string): Buffer {
+function sealed(cipher: RecordCipher, text: string): Buffer {
   const bytes = record(text);
-  mac.sign(bytes);
+  cipher.seal(bytes);
   return bytes;
 }
 
-const opened = (mac: RecordMac, bytes: Uint8Array) => {
-  const text = mac.verify(bytes);
+const opened = (cipher: RecordCipher, bytes: Uint8Array) => {
+  const text = cipher.open(bytes);
   return text === undefined ? undefined : Buffer.from(text).toString();
 };
 
-describe("record MAC", () => {
-  it("TR-35 verifies any number of records in the order they were signed", () => {
-    const [near, far] = [new RecordMac(key), new RecordMac(key)];
+describe.each([true, false])("records, encrypted: %s", (encrypts) => {
+  const cipherOf = (bytes: Uint8Array) => new RecordCipher(bytes, encrypts);
+
+  it("TR-59 hides a record of any size only if it encrypts, and the modes reject each other", () => {
+    for (const count of [1, 8_191, 8_192, 8_193, 30_000]) {
+      const text = "readable".repeat(count);
+      const bytes = sealed(cipherOf(key), text);
+      expect(bytes.includes("readable")).toBe(!encrypts);
+      expect(opened(new RecordCipher(key, !encrypts), bytes)).toBeUndefined();
+      expect(opened(cipherOf(key), bytes)).toBe(text);
+    }
+  });
+
+  it("TR-35 verifies any number of records in the order they were sealed", () => {
+    const [near, far] = [cipherOf(key), cipherOf(key)];
     for (let n = 0; n < 300; n++)
-      expect(opened(far, signed(near, `record ${n}`))).toBe(`record ${n}`);
+      expect(opened(far, sealed(near, `record ${n}`))).toBe(`record ${n}`);
   });
 
   it("TR-35 rejects a replayed, dropped or reordered record (FC-174)", () => {
-    const near = new RecordMac(key);
-    const [first, second, third] = ["a", "b", "c"].map((text) => signed(near, text));
-    const repeated = new RecordMac(key);
+    const near = cipherOf(key);
+    const [first, second, third] = ["a", "b", "c"].map((text) => sealed(near, text));
+    const repeated = cipherOf(key);
     expect(opened(repeated, first as Buffer)).toBe("a");
     expect(opened(repeated, first as Buffer)).toBeUndefined();
-    expect(opened(new RecordMac(key), second as Buffer)).toBeUndefined();
-    const dropped = new RecordMac(key);
+    expect(opened(cipherOf(key), second as Buffer)).toBeUndefined();
+    const dropped = cipherOf(key);
     expect(opened(dropped, first as Buffer)).toBe("a");
     expect(opened(dropped, third as Buffer)).toBeUndefined();
   });
 
   it("TR-35 detects every flipped bit and every truncated record (FC-140)", () => {
-    const good = signed(new RecordMac(key), "{}");
+    const good = sealed(cipherOf(key), "{}");
     for (let bit = 0; bit < good.length * 8; bit++) {
       const bent = Buffer.from(good);
       bent[bit >> 3] = (bent[bit >> 3] as number) ^ (1 << (bit & 7));
-      expect(opened(new RecordMac(key), bent), `bit ${bit}`).toBeUndefined();
+      expect(opened(cipherOf(key), bent), `bit ${bit}`).toBeUndefined();
     }
     for (let end = 0; end < good.length; end++) {
-      expect(opened(new RecordMac(key), good.subarray(0, end)), `${end} bytes`).toBeUndefined();
+      expect(opened(cipherOf(key), good.subarray(0, end)), `${end} bytes`).toBeUndefined();
     }
   });
 
@@ -60,8 +72,8 @@ describe("record MAC", () => {
       derive(Buffer.from("another secret of a cluster"), "dial key", transcript),
     ];
     expect(new Set(keys.map(String)).size).toBe(4);
-    const bytes = signed(new RecordMac(keys[0] as Buffer), "a");
-    expect(keys.map((k) => opened(new RecordMac(k), bytes))).toEqual([
+    const bytes = sealed(cipherOf(keys[0] as Buffer), "a");
+    expect(keys.map((k) => opened(cipherOf(k), bytes))).toEqual([
       "a",
       undefined,
       undefined,
