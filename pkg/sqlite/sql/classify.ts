@@ -7,7 +7,7 @@ import { invalid, notReplicable } from "../errors.js";
 import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { wellFormed } from "../values.js";
 import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
-import { ignoredPragma, temporaryPragma } from "./ignored-pragmas.js";
+import { ignoredPragma, temporaryPragma, unavailableSetting } from "./ignored-pragmas.js";
 import {
   findFileTable,
   findLocalCall,
@@ -46,6 +46,8 @@ export interface StatementInfo {
   readonly syntaxError?: Error | undefined;
   /** True if a migration can contain it only from `IGNORED_PRAGMAS_LEVEL`. */
   readonly isIgnoredPragma?: boolean;
+  /** Why only a migration may contain this pragma; see `classifyScripted`. */
+  readonly settingError?: Error | undefined;
   /** Set by the caller of a read that wants only its first rows. */
   readonly rowsMax?: number | undefined;
   readonly createsTemporary: boolean;
@@ -90,6 +92,15 @@ let latest: { readonly sql: string; readonly info: StatementInfo } | undefined;
 
 /** @throws ReplicationError `INVALID` for a statement that can run neither as read nor as write */
 export function classify(sql: string): StatementInfo {
+  return checkSetting(lookUp(sql));
+}
+
+function checkSetting(info: StatementInfo): StatementInfo {
+  if (info.settingError !== undefined) throw invalid(info.settingError.message);
+  return info;
+}
+
+function lookUp(sql: string): StatementInfo {
   const cached = cache.get(sql);
   if (cached !== undefined) return cached;
   if (latest !== undefined && latest.sql === sql) return latest.info;
@@ -102,7 +113,15 @@ export function classify(sql: string): StatementInfo {
 }
 
 export function classifyWrite(sql: string, level = EXECUTE_FIRST_LEVEL): StatementInfo {
-  const info = classify(sql);
+  return checkSetting(classifyScripted(sql, level));
+}
+
+/**
+ * Like `classifyWrite`, for a statement of a migration. It skips a setting that cannot take effect,
+ * which would end with the script anyway: a script that has been applied cannot be corrected.
+ */
+export function classifyScripted(sql: string, level: number): StatementInfo {
+  const info = lookUp(sql);
   if (level < EXECUTE_FIRST_LEVEL && info.legacyError) throw invalid(info.legacyError.message);
   if (level >= EXECUTE_FIRST_LEVEL && info.syntaxError) throw invalid(info.syntaxError.message);
   if (info.writeError !== undefined) throw invalid(info.writeError.message);
@@ -258,11 +277,14 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   const { schema, name, argument } = pragmaOf(tokens);
   const feature = `PRAGMA ${name}`;
   const value = pragmaOf(tokens.filter(({ word }) => word !== "+")).argument;
+  const unavailable = unavailableSetting(name, value);
+  const settingError =
+    unavailable === undefined ? undefined : notReplicable(`${feature} = ${value}`, unavailable);
   if (schema !== "main") {
     const legacyError = notReplicable(`${feature} on ${schema}`, "only main is replicated");
     const sql = schema === "temp" ? temporaryPragma(name, value) : undefined;
     if (sql === undefined) throw legacyError;
-    return { ...replacePragma(feature, sql, true), legacyError };
+    return { ...replacePragma(feature, sql, true), legacyError, settingError };
   }
   if (REPLICATED_PRAGMAS.includes(name)) return { isReadOnly: argument === undefined };
   if (SCHEMA_PRAGMAS.has(name)) return { isReadOnly: true };
@@ -283,7 +305,7 @@ function describePragma(tokens: readonly Token[]): Partial<StatementInfo> {
   const fixed = fixedPragma(name, value);
   const sql = fixed ?? ignoredPragma(name, value);
   if (sql === undefined) throw notReplicable(feature, pragmaRemedy(name));
-  return replacePragma(feature, sql, fixed === undefined);
+  return { ...replacePragma(feature, sql, fixed === undefined), settingError };
 }
 
 function describeWritableSchema(

@@ -1,5 +1,5 @@
 /**
- * The pragmas beyond `fixedPragma` that change no result. Senders replace them with constant queries,
+ * The pragmas beyond `fixedPragma` that have no effect. Senders replace them with constant queries,
  * so only a migration script, which is logged as text, needs `IGNORED_PRAGMAS_LEVEL`.
  */
 
@@ -19,6 +19,27 @@ const ENCRYPTION = /^((hex|text)?(re)?key|cipher.*)$/;
 /** The default of `max_page_count`, and its default before SQLite 3.45. */
 const PAGES_MAX = 4_294_967_294;
 const FORMER_PAGES_MAX = 1_073_741_823;
+
+const isOff = (argument: string): boolean => !isOn(argument);
+const UNAVAILABLE = new Map(
+  Object.entries({
+    trusted_schema: { changes: isOff, reason: "the node's connections always trust the schema" },
+    automatic_index: { changes: isOff, reason: "all members must choose the same query plans" },
+    cell_size_check: { changes: isOn, reason: "nornicctl verify checks the file instead" },
+    hard_heap_limit: {
+      changes: (bytes: string) => Number(bytes) > 0,
+      reason: "the limit would also apply to the node",
+    },
+    temp_store_directory: {
+      changes: (directory: string) => directory !== "",
+      reason: "SQLITE_TMPDIR names that directory on each node",
+    },
+    encoding: {
+      changes: (encoding: string) => !/^utf-?8$/.test(encoding),
+      reason: "a new database is in UTF-8, and an adopted one keeps its encoding",
+    },
+  }),
+);
 
 /** @returns a query with the pragma's result; undefined if the pragma would change a result */
 export function ignoredPragma(name: string, argument: string | undefined): string | undefined {
@@ -41,6 +62,16 @@ export function ignoredPragma(name: string, argument: string | undefined): strin
   }
   if (name === "case_sensitive_like") return NO_ROWS;
   return ONLY_OFF.test(name) || REPORTED_AS_OFF.test(name) ? inForce(0) : NO_ROWS;
+}
+
+/**
+ * Finds a setting that is more than a hint, and cannot take effect on the node's connections.
+ * @returns the reason and the remedy
+ */
+export function unavailableSetting(name: string, argument: string | undefined): string | undefined {
+  if (argument === undefined) return undefined;
+  const setting = UNAVAILABLE.get(name);
+  return setting?.changes(argument) ? `${setting.reason}; remove the pragma` : undefined;
 }
 
 /** Like `ignoredPragma`, for a hint about the temporary database. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { ReplicationError } from "../../replication/errors.js";
 import { invalid, notReplicable } from "../errors.js";
-import { classifyWrite, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
+import { classifyScripted, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
 import { IGNORED_PRAGMAS_LEVEL } from "./ignored-pragmas.js";
 import { leadingWords, textOf } from "./tokens.js";
 
@@ -37,7 +37,7 @@ export function parseMigration(script: string, level?: number): MigrationScript 
 }
 
 function classifyStep(sql: string, level = IGNORED_PRAGMAS_LEVEL): StatementInfo {
-  const info = classifyWrite(sql, level);
+  const info = classifyScripted(sql, level);
   if (!info.isIgnoredPragma || level >= IGNORED_PRAGMAS_LEVEL) return info;
   throw invalid(
     `${sql} in a migration needs format level ${IGNORED_PRAGMAS_LEVEL}: remove it, or upgrade every node and run nornicctl upgrade finish`,
