@@ -109,6 +109,7 @@ it(
     const original = readFileSync(from);
     const nodes = await startCluster({
       from,
+      baseline: 0,
       migrations: ["ALTER TABLE Invoice ADD Reference TEXT"],
     });
     const acknowledged: string[] = [];

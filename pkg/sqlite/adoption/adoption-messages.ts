@@ -4,7 +4,6 @@ import type { WriteFindings } from "../scan/write-checks.js";
 
 interface Findings extends WriteFindings {
   readonly isEmpty: boolean;
-  readonly recordedMigrations: number;
 }
 
 export function sourceDiffers(from: string): string {
@@ -17,18 +16,12 @@ export function logFindings(
   definition: CheckedDefinition,
   findings: Findings,
 ): void {
-  const { from, migrations, baseline } = definition;
-  const { unsupported, violating, cascading, isEmpty, recordedMigrations } = findings;
+  const { from } = definition;
+  const { unsupported, violating, cascading, isEmpty } = findings;
   if (isEmpty) {
     const hint = 'if it should hold data, correct the option "from" and use new data directories';
     logger.log("warn", "sqlite_source_empty", `[sqlite] ${from} is empty`, { hint });
     return;
-  }
-  if (baseline === undefined && recordedMigrations === 0 && migrations.length > 0) {
-    const text = `[sqlite] Every migration runs on the data of ${from}, even one that it already contains`;
-    const hint =
-      'if it contains some, set the option "baseline" to their number and use new data directories';
-    logger.log("warn", "sqlite_baseline_missing", text, { hint });
   }
   for (const { table, reason } of unsupported) {
     const text = `[sqlite] Some statements on ${table} will fail: ${reason}`;

@@ -206,6 +206,12 @@ export class Adoption {
           fromRejection({ code, message: `${message}. ${remedy}` }),
         );
       }
+      const isKnown = isEmpty || definition.baseline !== undefined || result.recordedMigrations > 0;
+      if (!isKnown && migrations.length > 0) {
+        throw invalid(
+          `${from} was not adopted, because it may already contain some of the migrations, which would run again: set the option "baseline" to their number, or to 0 if it contains none`,
+        );
+      }
       const { isApplicationFile } = definition;
       logFindings(logger, definition, { ...result, isEmpty: isEmpty && !isApplicationFile });
       // Every node with the option `from` may send its file, and each release must use the same id.

@@ -14,7 +14,7 @@ export interface SqliteDefinition<Functions extends TransactionFunctions = Trans
   readonly migrations?: readonly string[] | undefined;
   /** The path of a SQLite file from which a new database starts. The file is not modified. */
   readonly from?: string | undefined;
-  /** How many of the first `migrations` that file already contains. They do not run. Default: 0. */
+  /** How many of the first `migrations` that file already contains. Required if it has tables. */
   readonly baseline?: number | undefined;
   readonly transactions?: Functions | undefined;
   /** The version of `transactions`. Raise it to add or change a function. Default: 1. */

@@ -19,7 +19,12 @@ function write(sql: string, file = path.join(scratchDirectory(), "app.db")): str
 
 it("adopts nothing if a migration fails, and reports a source that changes later", async () => {
   const from = write(`${TABLE}; INSERT INTO t VALUES (1); CREATE TABLE b AS SELECT zeroblob(2e6)`);
-  const options = { dataDir: scratchDirectory(), from, migrations: ["ALTER TABLE t ADD a"] };
+  const options = {
+    dataDir: scratchDirectory(),
+    from,
+    migrations: ["ALTER TABLE t ADD a"],
+    baseline: 0,
+  };
   await expect(
     open({ ...options, migrations: [...options.migrations, "DROP TABLE typo"] }),
   ).rejects.toThrow("migration 2 was not applied: no such table");
@@ -61,6 +66,9 @@ it("skips the migrations that the file already contains", async () => {
   const from = write(`${TABLE}; INSERT INTO t VALUES (500)`);
   const options = { dataDir: scratchDirectory(), from, migrations };
   await expect(open(options)).rejects.toThrow(/already exists.*"baseline"/);
+  await expect(open({ ...options, migrations: migrations.slice(1) })).rejects.toThrow(
+    /was not adopted.*would run again.*"baseline"/,
+  );
   await expect(open({ ...options, baseline: 4 })).rejects.toThrow("from 0 to 3");
   await expect(open({ ...options, baseline: 2, from: undefined })).rejects.toThrow('"from"');
   await expect(open({ ...options, baseline: 2, from: write("") })).rejects.toThrow("is empty");
@@ -68,7 +76,7 @@ it("skips the migrations that the file already contains", async () => {
   await expect(
     open({ ...options, migrations: [...migrations, "DROP TABLE t"], baseline: 4 }),
   ).rejects.toThrow("has only 3");
-  const db = await open({ ...options, baseline: 2 });
+  const db = await open(options);
   expect(await db.query("SELECT * FROM t")).toEqual([{ price: 500, a: null }]);
   expect((await db.health()).reason).toBeNull();
 });
@@ -97,7 +105,7 @@ it.each([
     CREATE TABLE loose (a REFERENCES books (a))`);
   const lines: LogLine[] = [];
   const db = await open(
-    { dataDir: scratchDirectory(), from, migrations: ["DROP TRIGGER f"] },
+    { dataDir: scratchDirectory(), from, migrations: ["DROP TRIGGER f"], baseline: 0 },
     lines,
   );
   const failing: string[] = [];
@@ -119,7 +127,6 @@ it.each([
   expect(logged("sqlite_foreign_keys_enforced")).toMatchObject([
     { violating: "child", cascading: "child" },
   ]);
-  expect(logged("sqlite_baseline_missing")).toHaveLength(1);
 });
 
 it("refuses a file that it cannot verify, and names every such table", async () => {

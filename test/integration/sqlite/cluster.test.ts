@@ -38,7 +38,13 @@ async function startCluster(mode: "raft" | "ha_standby", lines: LogLine[]) {
   const environments = await clusterEnvironments(mode, { NORNICDB_CLUSTER_VERIFY_INTERVAL: "1s" });
   const start = (at: number, release: object = { transactions: { stamp } }) =>
     open(
-      { env: environments[at], from: at === 0 ? `${from}.missing` : from, migrations, ...release },
+      {
+        env: environments[at],
+        from: at === 0 ? `${from}.missing` : from,
+        migrations,
+        baseline: 0,
+        ...release,
+      },
       lines,
     );
   return { start, nodes: await Promise.all(environments.map((_, at) => start(at))) };

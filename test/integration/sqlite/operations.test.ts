@@ -19,6 +19,7 @@ it("serves the admin listener, and restores a snapshot and a point in time", asy
     tx.execute("INSERT INTO t VALUES (random() || time('subsec'), ?)", [tx.version]);
   const definition = {
     from,
+    baseline: 0,
     migrations: ["ALTER TABLE t ADD w"],
     transactions: { add },
     version: 2,
