@@ -5,6 +5,7 @@
 
 import { isSafeCount } from "../base/index.js";
 import type { SavedConnection } from "../sqlite/api/connection.js";
+import { SQLITE_LIMITS } from "../sqlite/limits.js";
 import { isFlag } from "../sqlite/sql/fixed-pragmas.js";
 import { streamExpired } from "./responses.js";
 
@@ -63,12 +64,14 @@ export function decodeBaton(text: string): Baton {
 function parseState(state: string): Baton | undefined {
   try {
     const baton = JSON.parse(Buffer.from(state, "base64url").toString()) as Required<Baton>;
-    const { changes, lastInsertRowid, toggled } = baton.connection;
+    const { changes, lastInsertRowid, toggled, temporaries = [] } = baton.connection;
     const isValid =
       isSafeCount(changes) &&
       Array.isArray(baton.transaction?.shadowing ?? []) &&
       String(BigInt.asIntN(64, BigInt(lastInsertRowid))) === lastInsertRowid &&
       toggled.every((flag) => typeof flag === "string" && isFlag(flag)) &&
+      temporaries.length <= SQLITE_LIMITS.droppedTemporariesKept &&
+      temporaries.every(([name]) => typeof name === "string") &&
       [...baton.lostCounters, ...(baton.unsetCounters ?? [])].every((name) =>
         COUNTERS.includes(name),
       );

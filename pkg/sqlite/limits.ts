@@ -90,6 +90,8 @@ export const SQLITE_LIMITS = {
   partBytes: MIB,
   /** The reads of a deferred transaction that the leader repeats at its first write. */
   repeatedReadsMax: 100,
+  /** The dropped temporary tables and views whose names a connection refuses. The oldest is evicted. */
+  droppedTemporariesKept: 100,
   readersMax: 256,
   idleReadersMax: 4,
   /** The processes that run the queries of remote clients. Further queries wait. */

@@ -71,11 +71,15 @@ export interface BatchResult {
   readonly error?: Error;
 }
 
+/** The name of each dropped table or view in lower case, and whether it may have had rows. */
+export type SavedTemporaries = readonly (readonly [name: string, hadRows: boolean])[];
+
 /** What a connection keeps between transactions. It is part of a Hrana baton, and so a peer format. */
 export type SavedConnection = ConnectionState & {
   readonly isQueryOnly: boolean;
   readonly busyMs: number;
   readonly hasFailedCommit: boolean;
+  readonly temporaries?: SavedTemporaries;
 };
 
 /** Lets a driver send the statements of a transaction to the writer of its node. */

@@ -7,6 +7,7 @@ import { unwrap } from "../remote/protocol.js";
 import { NO_RESULT } from "../session/results.js";
 import { bindValues } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
+import { findTableUse } from "../sql/table-uses.js";
 import { hasWritingCall } from "../sql/writing-call.js";
 import type { SqlParam } from "../values.js";
 import { vacuumInto } from "./copies.js";
@@ -108,6 +109,11 @@ export class DriverConnection {
     return this.#changed !== "nothing";
   }
 
+  /** Whether the local reader can run the statement. */
+  isLocal({ sql, localSql }: Plan): boolean {
+    return localSql !== undefined && findTableUse(sql, this.state.droppedTemporaries) === undefined;
+  }
+
   /**
    * Reports the errors that SQLite finds before a statement runs.
    * @param isRepeated - the schema is recent, because a variant of the statement has just failed
@@ -142,7 +148,7 @@ export class DriverConnection {
   }
 
   *execute<T>({ plan, values, ticket, rowsMax, local, convert }: Execution<T>): Steps<T> {
-    const read = plan.localSql === undefined ? undefined : local;
+    const read = this.isLocal(plan) ? local : undefined;
     const route = routeOf(plan, read !== undefined, this);
     if (route === "file" || route === "check") yield* this.node.file.enter(ticket);
     if (route === "file" || (route === "snapshot" && (yield* this.#enterSnapshot())))
@@ -275,9 +281,9 @@ export class DriverConnection {
   }
 
   #endRead(): void {
-    const { changes, lastInsertRowid } = this.state;
+    const { changes, lastInsertRowid, droppedTemporaries } = this.state;
     this.reader.unpin();
-    this.reader.state = { transaction: "none", changes, lastInsertRowid };
+    this.reader.state = { transaction: "none", changes, lastInsertRowid, droppedTemporaries };
     this.node.endRead(this.#handle);
   }
 

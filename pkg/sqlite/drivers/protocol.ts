@@ -32,6 +32,8 @@ export interface SessionState {
   /** The savepoints, if the first of them has begun the transaction. */
   readonly savepoints?: readonly string[] | undefined;
   readonly direct?: DirectAccess | undefined;
+  /** See `ReplicatedConnection.droppedTemporaries`. */
+  readonly droppedTemporaries?: readonly string[] | undefined;
   readonly changes: number;
   readonly lastInsertRowid: bigint;
 }

@@ -15,6 +15,7 @@ import { parseControl } from "./control.js";
 export interface BatchDeps {
   readonly hasRequestId: boolean;
   state(): ConnectionState;
+  concernsTemporaries(info: StatementInfo): boolean;
   rewriteRead(info: StatementInfo): StatementInfo;
   send(body: CommandBody): Promise<unknown>;
   /** @returns true if the request id has been applied */
@@ -52,10 +53,13 @@ export async function executeBatch(deps: BatchDeps, statements: Statements): Pro
 function forLeader(deps: BatchDeps, statements: Statements): Statements | undefined {
   try {
     if (statements.some(([sql]) => parseControl(sql) !== undefined)) return undefined;
-    return statements.map(([sql, params]) => {
+    const rewritten: Statements[number][] = [];
+    for (const [sql, params] of statements) {
       const info = classify(sql);
-      return [(info.isReadOnly ? deps.rewriteRead(info) : info).sql, params];
-    });
+      if (deps.concernsTemporaries(info)) return undefined;
+      rewritten.push([(info.isReadOnly ? deps.rewriteRead(info) : info).sql, params]);
+    }
+    return rewritten;
   } catch {
     return undefined;
   }

@@ -34,6 +34,7 @@ import {
 } from "../sql/classify.js";
 import { isFlag, isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
+import { findTableUse } from "../sql/table-uses.js";
 import { hasWritingCall } from "../sql/writing-call.js";
 import { checkParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
@@ -41,6 +42,7 @@ import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
 import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
 import type { ConnectionDeps } from "./deps.js";
+import { DroppedTemporaries, listTemporaries } from "./dropped-temporaries.js";
 import { LeaderTransaction, type Yieldable } from "./leader-transaction.js";
 import { sendLongWrite } from "./long-call.js";
 import { ConnectionPragmas } from "./pragmas.js";
@@ -102,6 +104,7 @@ export class ReplicatedConnection implements ListenerConnection {
   readonly #options: ConnectionOptions;
   readonly #pragmas: ConnectionPragmas;
   readonly #defaultWaitMs: number;
+  readonly #temporaries = new DroppedTemporaries();
   #session: Session = { lastInsertRowid: 0n, changes: 0 };
   #open: OpenTransaction | undefined;
   #lastCall: Promise<unknown> = Promise.resolve();
@@ -144,6 +147,11 @@ export class ReplicatedConnection implements ListenerConnection {
     // The first write decides that the commit is logged.
     const mayWrite = this.phase === "written" && !this.#pragmas.isQueryOnly;
     return id === undefined ? undefined : { id, mayWrite };
+  }
+
+  /** A statement that names one of these tables must be run by `execute`. */
+  get droppedTemporaries(): readonly string[] | undefined {
+    return this.#temporaries.names;
   }
 
   /** Defined while the statements run on a writer. */
@@ -248,7 +256,10 @@ export class ReplicatedConnection implements ListenerConnection {
 
   save(): SavedConnection {
     const { isQueryOnly, busyMs } = this.#pragmas;
-    return { isQueryOnly, busyMs, hasFailedCommit: this.#failed !== undefined, ...this.#state() };
+    const hasFailedCommit = this.#failed !== undefined;
+    const saved = { isQueryOnly, busyMs, hasFailedCommit, ...this.#state() };
+    const temporaries = this.#temporaries.save();
+    return temporaries === undefined ? saved : { ...saved, temporaries };
   }
 
   restore(saved: SavedConnection, failure?: Error): void {
@@ -257,6 +268,7 @@ export class ReplicatedConnection implements ListenerConnection {
     for (const flag of saved.toggled) this.#pragmas.toggled.add(flag);
     this.#pragmas.isQueryOnly = saved.isQueryOnly;
     this.#pragmas.set("busy_timeout", String(saved.busyMs));
+    this.#temporaries.restore(saved.temporaries);
     this.#failed = saved.hasFailedCommit ? (this.#failed ?? DEFERRED) : undefined;
     if (failure !== undefined) this.reopen(failure);
   }
@@ -335,11 +347,13 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   async #run(
-    info: StatementInfo,
+    given: StatementInfo,
     params: SqlParams,
     requestId?: string,
     rowsMax?: number,
   ): Promise<PackedResult> {
+    const admitted = this.#temporaries.admit(given);
+    const { info } = admitted;
     if (info.isReadOnly) {
       let query = this.#pragmas.showIn(hideInternal(info));
       if (readsDataVersion(query)) query = withDataVersion(query, await this.#readDataVersion());
@@ -354,6 +368,8 @@ export class ReplicatedConnection implements ListenerConnection {
     const changes = countsChanges(info) ? packed[0] : this.#session.changes;
     this.#session = { changes, lastInsertRowid: BigInt(packed[1]) };
     if (packed[5] !== undefined) throw fromRejection(packed[5]);
+    this.#temporaries.onWrite(admitted, open?.savepoints.length ?? 0);
+    if (open === undefined) this.#temporaries.onCommit();
     return packed;
   }
 
@@ -456,6 +472,8 @@ export class ReplicatedConnection implements ListenerConnection {
     return {
       hasRequestId: this.#writeOptions(requestId).requestId !== undefined,
       state: () => this.#state(),
+      concernsTemporaries: ({ sql, createsTemporary }) =>
+        createsTemporary || findTableUse(sql, this.droppedTemporaries) !== undefined,
       rewriteRead: (info) => this.#pragmas.showIn(hideInternal(info)),
       send: (body) => this.#send(body, requestId),
       begin: () => this.#begin("immediate", { mayBeDuplicate: true, requestId }),
@@ -538,7 +556,10 @@ export class ReplicatedConnection implements ListenerConnection {
       if (open.phase.name === "lost") throw open.phase.failure;
       const options = this.#writeOptions(requestId);
       const needsEntry = await this.#needsEntry(open, options);
+      const writer = this.#temporaries.hasCreated ? this.#writer : undefined;
+      const left = writer && (await listTemporaries((sql) => writer.execute("statement", sql, [])));
       const receipt = needsEntry ? await this.leader?.commit(result, options) : undefined;
+      this.#temporaries.onCommit(left);
       if (receipt !== undefined) this.#dataVersion?.onCommit(receipt.index);
       const position = open.snapshot?.position ?? NO_POSITION;
       this.end();
@@ -581,7 +602,9 @@ export class ReplicatedConnection implements ListenerConnection {
     else await this.#sendSavepoint(`${kind.toUpperCase()} s${at}`);
     savepoints.length = at;
     if (kind !== "release") savepoints.push(name);
-    if (kind === "rollback to") this.#restartIfLost(name);
+    if (kind !== "rollback to") return;
+    this.#temporaries.onRollbackTo(at);
+    this.#restartIfLost(name);
   }
 
   /** If the transaction turns out to be lost, its next statement or its commit reports that. */
@@ -631,6 +654,7 @@ export class ReplicatedConnection implements ListenerConnection {
     }
     this.#open = undefined;
     this.#failed = undefined;
+    this.#temporaries.onEnd();
     this.#pragmas.toggled.delete("defer_foreign_keys");
   }
 }

@@ -37,9 +37,9 @@ import { editSchema } from "./schema-edit.js";
 import { SchemaInfo } from "./schema-info.js";
 import {
   CLEAN_TEMPORARIES_LEVEL,
+  checkDroppable,
   dropTemporaries,
   resetTemporaryDatabase,
-  type Temporary,
 } from "./temporaries.js";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
@@ -268,17 +268,19 @@ export class Executor {
     if (this.#hasChangedSchema && sql.startsWith("ROLLBACK")) this.invalidateSchema();
   }
 
-  /** @returns the temporary objects that the command had left, which are now dropped */
-  endCommand(): readonly Temporary[] {
-    let dropped: readonly Temporary[] = [];
+  /** Call only for a command that is not yet logged: earlier releases logged such commands. */
+  checkTemporaries(): void {
+    if (this.#temporaries !== undefined) checkDroppable(this.#connection);
+  }
+
+  endCommand(): void {
     if (this.#temporaries !== undefined) {
       this.invalidateSchema();
-      dropped = dropTemporaries(this.#connection);
+      dropTemporaries(this.#connection);
       this.#temporaries = undefined;
     }
     // A new schema that cannot be inspected must fail this entry, and not all later ones.
     void this.schema;
-    return dropped;
   }
 
   describe({ sql, kind, isReadOnly, writesSchema }: StatementInfo): PackedResult {

@@ -116,14 +116,31 @@ it("gives a temporary view the changes() that a failed statement has left, on ev
   expect(column("SELECT v FROM o")).toEqual([[0], [0]]);
 });
 
-it("warns once of a temporary object that its transaction has not dropped", () => {
-  const { leader, begin, commit } = pairAt(12);
-  const trigger = "CREATE TEMP TRIGGER audit AFTER INSERT ON t BEGIN SELECT 1; END";
-  for (const _ of [1, 2]) {
-    begin("CREATE TEMP TABLE staged (v)", trigger, "DROP TABLE staged");
-    expect(commit().outcome).toBe(0);
-  }
-  expect(leader.warnings).toEqual([expect.stringContaining("temporary trigger audit was dropped")]);
+it.each([
+  ["CREATE TEMP TABLE O (v)", "table O, which hides the ordinary table"],
+  ["CREATE TEMP VIEW o AS SELECT 1", "view o, which hides the ordinary table"],
+  ["CREATE TEMP TABLE s (v)|ALTER TABLE s RENAME TO o", "table o, which hides"],
+  ["CREATE TEMP TABLE s (v)|CREATE TABLE main.s (v)", "table s, which hides"],
+  ["CREATE TEMP TABLE s (v)|CREATE INDEX ax ON s (v)", "index ax, which hides the ordinary index"],
+  ["CREATE TEMP TRIGGER g AFTER INSERT ON T BEGIN SELECT 1; END", "trigger g, which acts on"],
+])("refuses to commit %s, whose loss would change later statements", (script, message) => {
+  const { begin, commit, execute, column } = pairAt(13);
+  const statements = ["DELETE FROM b", ...script.split("|")];
+  begin(...statements);
+  expect(commit().outcome).toContain(message);
+  expect(execute(sqlCommand(...statements)).outcome).toContain(message);
+  expect(column("SELECT count(*) FROM b")).toEqual([[3], [3]]);
+});
+
+it("commits temporary objects that are dropped in time, or that concern no ordinary one", () => {
+  const { begin, commit } = pairAt(13);
+  begin(
+    "CREATE TEMP TABLE o (v)",
+    "DROP TABLE o",
+    "CREATE TEMP TABLE ax (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE)",
+    "CREATE TEMP TRIGGER b AFTER INSERT ON AX BEGIN DELETE FROM b; END",
+  );
+  expect(commit().outcome).toBe(0);
 });
 
 it("rolls back to a savepoint in a transaction that has reached its limit", () => {

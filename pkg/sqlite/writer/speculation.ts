@@ -40,7 +40,6 @@ import {
 import { LOCAL_RULES } from "../format/local-rules.js";
 import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { parse, type SqlParams, stringify } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
@@ -50,7 +49,6 @@ import { isVacuum, tryVacuum } from "./maintenance.js";
 import type { Completion } from "./messages.js";
 import { Recording, replay } from "./recording.js";
 import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.js";
-import type { Temporary } from "./temporaries.js";
 import { splitTranscript } from "./transcript-parts.js";
 import { transactionTooLarge } from "./transcript-size.js";
 
@@ -105,7 +103,6 @@ export class Speculation {
   #mayBeStale = false;
   /** `Executor.changeCount` before the current command or interactive transaction. */
   #changeCount = 0;
-  readonly #reportedTypes = new Set<Temporary["type"]>();
 
   constructor(applier: Applier, clock: Clock, random: Pick<Random, "bytes">) {
     this.#applier = applier;
@@ -427,7 +424,8 @@ export class Speculation {
     const { entry, decoded, command, base, timeMs } = proposal;
     const { checksum, isIsolated, transcript, chars = 0 } = effects;
     const { executor } = this.#applier;
-    for (const dropped of executor.endCommand()) this.#reportDropped(dropped);
+    executor.checkTemporaries();
+    executor.endCommand();
     const isUnchanged = executor.changeCount === this.#changeCount && command.body[0] !== "migrate";
     const execution: Execution = {
       index: entry.index,
@@ -451,15 +449,6 @@ export class Speculation {
     }
     const held = { decoded, command: { body, data, chunk, execution }, result };
     return { entry: logged, held, isIsolated };
-  }
-
-  /** In SQLite the object would last until its connection closes, so the caller may still use it. */
-  #reportDropped({ type, name }: Temporary): void {
-    if (name.startsWith(INTERNAL_PREFIX) || this.#reportedTypes.has(type)) return;
-    this.#reportedTypes.add(type);
-    const text = `[sqlite] The temporary ${type} ${name} was dropped at the end of its transaction`;
-    const hint = `if later statements need it, create an ordinary ${type}; otherwise drop it before the commit`;
-    this.#applier.callbacks.logger.log("warn", "sqlite_temporary_dropped", text, { hint });
   }
 
   #split({ entry, decoded, command }: Proposal, whole: Execution): Executed {

@@ -36,7 +36,7 @@ const SCRIPT = `PRAGMA foreign_keys = ON; PRAGMA journal_mode = WAL; PRAGMA sync
   BEGIN IMMEDIATE; DELETE FROM p; INSERT OR ROLLBACK INTO p (id) VALUES (1), (1); COMMIT;
   BEGIN EXCLUSIVE; CREATE TEMP TABLE c AS SELECT 7 AS id; CREATE TEMP VIEW tv AS SELECT * FROM c;
   PRAGMA defer_foreign_keys = ON; INSERT INTO main.c SELECT * FROM tv; INSERT INTO p (id) VALUES (7);
-  COMMIT; PRAGMA defer_foreign_keys; BEGIN; PRAGMA user_version = 3; DELETE FROM p; ROLLBACK;
+  DROP TABLE c; COMMIT; PRAGMA defer_foreign_keys; BEGIN; PRAGMA user_version = 3; DELETE FROM p; ROLLBACK;
   PRAGMA user_version; PRAGMA query_only = ON; DELETE FROM p; SELECT * FROM p; SELECT * FROM main.c`;
 
 const FAILURES = `INSERT INTO f VALUES (1, 1), (2, 2); INSERT INTO missing VALUES (1); COUNTERS;

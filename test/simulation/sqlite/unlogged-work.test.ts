@@ -173,7 +173,10 @@ class Run {
     const temporaries = this.level < 13 ? TEMPORARIES : [...TEMPORARIES, ...LEVEL_13];
     const pools = [WRITES, WRITES, WRITES.slice(0, 2), UNLOGGED, UNLOGGED, DDL, temporaries];
     const length = 1 + this.random(9);
-    return Array.from({ length }, () => this.#pick(this.#pick([...pools, ...more])));
+    const all = Array.from({ length }, () => this.#pick(this.#pick([...pools, ...more])));
+    // A commit is refused while an ordinary table has a temporary trigger.
+    const triggers = all.flatMap((sql) => /^CREATE TEMP TRIGGER (\w+)/.exec(sql)?.[1] ?? []);
+    return [...all, ...triggers.map((name) => `DROP TRIGGER IF EXISTS ${name}`)];
   }
 
   #pick(items) {

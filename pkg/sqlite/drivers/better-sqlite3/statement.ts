@@ -156,7 +156,8 @@ export class Statement {
   }
 
   #isLocal(): boolean {
-    return this.#plan.localSql !== undefined && !this.#handle.connection.isInTransaction;
+    const { connection } = this.#handle;
+    return !connection.isInTransaction && connection.isLocal(this.#plan);
   }
 
   /** Runs a local read. It avoids `DriverConnection.execute`, which would double a point read's time. */

@@ -4,6 +4,7 @@ import type { PackedResult } from "../../format/command.js";
 import { lostResponse, lostTransaction } from "../../format/gate-protocol.js";
 import { toResult } from "../../session/results.js";
 import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
+import { findTableUse } from "../../sql/table-uses.js";
 import { hasWritingCall } from "../../sql/writing-call.js";
 import { checkParams, parse, type SqlParams, stringify } from "../../values.js";
 import { decodeResponse, encodeRequest } from "../../writer/pipe/messages.js";
@@ -33,8 +34,8 @@ export class DirectStatements {
 
   /** @returns the text for the writer; undefined if the session must run the statement */
   textOf(plan: Plan): string | undefined {
-    const { direct } = this.#reader.state;
-    if (direct === undefined) return undefined;
+    const { direct, droppedTemporaries } = this.#reader.state;
+    if (direct === undefined || findTableUse(plan.sql, droppedTemporaries)) return undefined;
     if (plan.kind === "read") return hasWritingCall(plan.sql) ? undefined : plan.localSql;
     const isPlainWrite = plan.kind === "dml" && plan.schemaAccess === undefined;
     return isPlainWrite && direct.mayWrite ? classifyWrite(plan.sql).sql : undefined;

@@ -241,7 +241,7 @@ export class DriverSession implements LockHolder {
   }
 
   get state(): SessionState {
-    const { phase, readIndex, direct, transaction } = this.#connection;
+    const { phase, readIndex, direct, transaction, droppedTemporaries } = this.#connection;
     const { changes, lastInsertRowid } = this.#connection.save();
     return {
       transaction: phase,
@@ -249,6 +249,7 @@ export class DriverSession implements LockHolder {
       hasBarrier: this.#hasBarrier,
       savepoints: transaction?.mode === "savepoint" ? transaction.savepoints : undefined,
       direct,
+      droppedTemporaries,
       changes,
       lastInsertRowid: BigInt(lastInsertRowid),
     };
