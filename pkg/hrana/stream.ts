@@ -9,8 +9,10 @@ import type {
 } from "../sqlite/api/connection.js";
 import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
 import { parseControl } from "../sqlite/session/control.js";
-import { classify } from "../sqlite/sql/classify.js";
+import { hasPattern } from "../sqlite/sql/blob-patterns.js";
+import { classify, verbOf } from "../sqlite/sql/classify.js";
 import type { Baton, SavedStream } from "./baton-format.js";
+import { withBlobsAsText, withOriginalNames } from "./blob-patterns.js";
 import type { HranaContext } from "./context.js";
 import type { Activity } from "./open-streams.js";
 import { OuterSavepoint } from "./outer-savepoint.js";
@@ -158,7 +160,7 @@ export class Stream {
     this.#counters.check(tokens);
     try {
       const result = await this.context.streams.observe(this.#activity, sql, () =>
-        this.#runGuarded(statement, call),
+        hasPattern(tokens) ? this.#runPattern(statement, call) : this.#runGuarded(statement, call),
       );
       this.#counters.record(tokens);
       if (control !== undefined && this.isAutocommit) await this.foreignKeys.afterControl(control);
@@ -182,28 +184,35 @@ export class Stream {
     this.checkOpen();
     const isReadOnly = !mayWrite(this.client.principal) || this.#connection.save().isQueryOnly;
     const tokenized = statements.map(({ tokens }) => tokens);
+    const hasPatterns = tokenized.some(hasPattern);
     if (
       isReadOnly ||
       !this.#counters.allows(tokenized) ||
+      (hasPatterns && tokenized.some((tokens) => /^(create|alter|drop)$/.test(verbOf(tokens)))) ||
       (await this.foreignKeys.guardOf(tokenized)?.catch(this.#fail))
     )
       return undefined;
+    const batch = hasPatterns
+      ? await withBlobsAsText(statements, this.#describe).catch(this.#fail)
+      : statements;
     this.checkOpen();
     const text = statements
       .map(({ sql }) => sql)
       .slice(0, LISTED_STATEMENTS_MAX)
       .join("; ");
     const outcome = await this.context.streams.observe(this.#activity, text, () =>
-      this.#commit(() => this.#connection.batch(statements, call.ids?.ofWrite(call.path))).catch(
+      this.#commit(() => this.#connection.batch(batch, call.ids?.ofWrite(call.path))).catch(
         this.#fail,
       ),
     );
     for (const tokens of tokenized.slice(0, outcome.results.length)) this.#counters.record(tokens);
     // The results of one command are limited together, and those of single statements one by one.
-    return outcome.error instanceof ReplicationError && outcome.error.code === "TOO_LARGE"
-      ? undefined
-      : outcome;
+    if (outcome.error instanceof ReplicationError && outcome.error.code === "TOO_LARGE")
+      return undefined;
+    return hasPatterns ? { ...outcome, results: outcome.results.map(withOriginalNames) } : outcome;
   }
+
+  readonly #describe = (sql: string): Promise<Description> => this.#connection.describe(sql);
 
   readonly #fail = (error: unknown): never => {
     if (error instanceof ReplicationError && mayOtherNodeServe(error.code))
@@ -222,6 +231,11 @@ export class Stream {
         this.#mayHaveCommitted = hadCommitted;
       throw error;
     }
+  }
+
+  async #runPattern(statement: BoundStatement, call: Call): Promise<ConnectionResult> {
+    const [rewritten = statement] = await withBlobsAsText([statement], this.#describe);
+    return withOriginalNames(await this.#runGuarded(rewritten, call));
   }
 
   async #runGuarded(

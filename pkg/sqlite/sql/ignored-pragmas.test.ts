@@ -21,7 +21,7 @@ function refused(suffix: string): string[] {
 
 /** They tune speed or storage, and the reference lists each. */
 const HINTS = `analysis_limit auto_vacuum cache_size cache_spill checkpoint_fullfsync fullfsync
-  journal_mode journal_size_limit locking_mode mmap_size page_size read_uncommitted soft_heap_limit
+  empty_result_callbacks  journal_mode journal_size_limit locking_mode mmap_size page_size read_uncommitted soft_heap_limit
   synchronous temp_store threads wal_autocheckpoint`.split(/\s+/);
 
 it("accepts a pragma that changes a setting in SQLite only if it takes effect or is a hint", () => {
@@ -29,7 +29,7 @@ it("accepts a pragma that changes a setting in SQLite only if it takes effect or
   // SQLite keeps these for the whole process.
   const isGlobal = (name: string) => /_heap_limit$|_directory$/.test(name);
   for (const name of NAMES.filter((one) => !isGlobal(one))) {
-    for (const value of ["0", "1", "2", "8192", "exclusive", "off", "'UTF-16le'"]) {
+    for (const value of ["0", "1", "2", "4095", "exclusive", "off", "'UTF-16le'"]) {
       const real = new Database();
       try {
         const { sql, isReadOnly } = classify(`PRAGMA ${name} = ${value}`);

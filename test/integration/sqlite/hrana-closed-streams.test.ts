@@ -7,6 +7,7 @@ import { type Client, createClient } from "@libsql/client";
 import Libsql from "libsql";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { recordingLogger } from "../../harness/embedded-cluster.js";
+import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.js";
 import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
 import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 import { roundRobin } from "../../support/sqlite/round-robin.js";
@@ -243,4 +244,44 @@ it.each([
   for (const client of [remote, local]) await client.execute(OFF);
   for (const client of [local, repeating, repeating]) await client.executeMultiple(script);
   expect(await contentOf(remote)).toEqual(await contentOf(local));
+});
+
+describe.each(["http", "ws"])("the node's SQLite over %s", (scheme) => {
+  it.each(["execute", "batch"])("matches blobs as libSQL does, in %s()", async (method) => {
+    const outcomes = [];
+    for (const client of [connect(scheme), connect("file")]) {
+      const results = [];
+      if (method === "batch") {
+        await client.batch(BLOB_SCHEMA, "write");
+        results.push(...(await client.batch(BLOB_STATEMENTS, "write")));
+      } else {
+        for (const sql of BLOB_SCHEMA) await client.execute(sql);
+        for (const sql of BLOB_STATEMENTS) results.push(await client.execute(sql));
+      }
+      await client.executeMultiple(
+        "DROP VIEW renamed; DROP VIEW matching; DROP TABLE b; DROP TABLE like",
+      );
+      outcomes.push(results.map(({ columns, rows }) => [columns, rows.map(Object.values)]));
+    }
+    expect(outcomes[0]).toEqual(outcomes[1]);
+  });
+
+  it("refuses a batch whose temporary table would hide a table from the next call", async () => {
+    const { remote } = await prepare(scheme);
+    const batch = remote.batch(["DELETE FROM c", "CREATE TEMP TABLE p (v)"], "write");
+    await expect(batch).rejects.toThrow("hides the ordinary table");
+    expect((await remote.execute("SELECT * FROM c")).rows).toHaveLength(1);
+  });
+});
+
+it("keeps the names of dropped temporary tables in the baton", async () => {
+  const script = ["BEGIN", "CREATE TEMP TABLE lost (v)", "COMMIT"];
+  const { baton } = await pipeline(String(db.hranaUrl), {
+    requests: script.map((sql) => execute(sql)),
+  });
+  const { results } = await pipeline(String(db.hranaUrl), {
+    baton,
+    requests: [execute("CREATE TABLE lost (v)")],
+  });
+  expect(results[0].error.message).toContain("after its transaction");
 });

@@ -2,6 +2,7 @@ import { notReplicable } from "../../errors.js";
 import { ReplicatedDatabase } from "../better-sqlite3/database.js";
 import { Handle, toDriverError } from "../better-sqlite3/handle.js";
 import type { ErrorClass } from "../better-sqlite3/original.js";
+import { withBlobsAsText } from "../blob-patterns.js";
 import { DriverConnection } from "../connection.js";
 import { cannotOpen } from "../errors.js";
 import type { DriverNode, NodeOf } from "../node.js";
@@ -101,12 +102,13 @@ export class AdapterDatabase {
     this.#options.check?.(text);
     if (this.#options.hasQuotedStrings) {
       const prepared = handle.block(prepare(handle.connection, text));
-      return new Query(handle, prepared.plan, prepared);
+      return new Query(handle, prepared.plan, prepared.strings);
     }
     const plan = handle.exclusively(() => planOf(text));
-    if (!plan.isReusable || handle.connection.hasUncommittedWrites) return new Query(handle, plan);
+    const create = () => new Query(handle, handle.block(withBlobsAsText(handle.connection, plan)));
+    if (!plan.isReusable || handle.connection.hasUncommittedWrites) return create();
     handle.block(this.#queries.validate(handle.connection));
-    return this.#queries.get(text) ?? this.#queries.add(text, new Query(handle, plan));
+    return this.#queries.get(text) ?? this.#queries.add(text, create());
   }
 
   exec(script: string): void {
@@ -117,9 +119,15 @@ export class AdapterDatabase {
     for (const sql of statements) this.#options.check?.(sql);
     for (const sql of statements) {
       const mayHaveStrings = this.#options.hasQuotedStrings && sql.includes('"');
-      this.driver.exec(
-        mayHaveStrings ? handle.block(prepare(handle.connection, sql)).plan.sql : sql,
-      );
+      const plan = mayHaveStrings
+        ? handle.block(prepare(handle.connection, sql)).plan
+        : handle.block(
+            withBlobsAsText(
+              handle.connection,
+              handle.exclusively(() => planOf(sql)),
+            ),
+          );
+      this.driver.exec(plan.sql);
     }
   }
 

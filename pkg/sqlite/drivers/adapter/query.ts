@@ -4,7 +4,7 @@ import type { Row, SqlParam, SqlValue } from "../../values.js";
 import type { Handle } from "../better-sqlite3/handle.js";
 import { Statement } from "../better-sqlite3/statement.js";
 import { type Plan, planOf } from "../plan.js";
-import { originalName, type Prepared } from "../sqlite3/quoted-strings.js";
+import { isRewritten, originalName, type Rewritten } from "../sqlite3/quoted-strings.js";
 import { nativeArguments } from "../values.js";
 
 /** A new object or array, whose blobs are `Buffer`s with a memory of their own. */
@@ -22,15 +22,15 @@ export class Query {
   readonly #handle: Handle;
   readonly #statement: Statement;
   readonly #parameters: Parameters;
-  /** Defined if double-quoted strings were rewritten. */
-  readonly #rewritten: Prepared | undefined;
+  /** Defined if the text differs from the application's. */
+  readonly #rewritten: Rewritten | undefined;
   #columns: readonly ColumnDefinition[] | undefined;
   #asArrays = false;
   #asBigints = false;
 
-  constructor(handle: Handle, plan: Plan, prepared?: Prepared) {
+  constructor(handle: Handle, plan: Plan, strings: readonly string[] = []) {
     this.#handle = handle;
-    this.#rewritten = prepared?.strings.length ? prepared : undefined;
+    this.#rewritten = isRewritten({ plan, strings }) ? { plan, strings } : undefined;
     this.plan = plan;
     const { sql, parameters } = plan;
     // better-sqlite3 cannot bind different values to `:a` and `$a`.
@@ -91,7 +91,7 @@ export class Query {
     return own.iterate(...this.#arguments(values)) as Iterator<QueryRow>;
   }
 
-  /** Restores the names that the columns had before their strings were rewritten. */
+  /** Restores the names that the columns had before the text was rewritten. */
   renamed(row: QueryRow): QueryRow {
     if (this.#rewritten === undefined || Array.isArray(row)) return row;
     return Object.fromEntries(Object.entries(row).map(([name, one]) => [this.#nameOf(name), one]));

@@ -7,7 +7,7 @@ import type { DriverConnection } from "../connection.js";
 import type { Steps } from "../protocol.js";
 import { expandedSql } from "../scratch.js";
 import { nativeArguments, objectsOf } from "../values.js";
-import { originalName, type Prepared } from "./quoted-strings.js";
+import { isRewritten, originalName, type Prepared } from "./quoted-strings.js";
 import { Scheduler } from "./scheduler.js";
 
 /** The property of a database that holds its `Handle`. */
@@ -46,7 +46,7 @@ export class Handle {
     wanted: "first" | "all",
     ticket: number,
   ): Steps<Row[]> {
-    const { plan, strings } = prepared;
+    const { plan } = prepared;
     const read = (): Row[] => {
       const statement = this.#local(prepared);
       const args = nativeArguments(plan.parameters, values);
@@ -69,7 +69,7 @@ export class Handle {
       convert: (result) => objectsOf(result, false),
     });
     this.#emit("profile", () => [plan.sql, Math.round(systemClock.monotonicMs() - startMs)]);
-    if (strings.length === 0) return rows;
+    if (!isRewritten(prepared)) return rows;
     return rows.map((row) =>
       Object.fromEntries(
         Object.entries(row).map(([name, value]) => [originalName(name, prepared), value]),

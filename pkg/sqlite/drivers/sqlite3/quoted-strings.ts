@@ -3,7 +3,9 @@
  * The node's SQLite rejects it, so it is rewritten. SQLite's own errors decide which ones are strings.
  */
 
+import { withoutConversions } from "../../sql/blob-patterns.js";
 import { type Token, tokenize } from "../../sql/tokens.js";
+import { withBlobsAsText } from "../blob-patterns.js";
 import type { Compiled, DriverConnection } from "../connection.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Plan, planOf } from "../plan.js";
@@ -19,7 +21,15 @@ export interface Prepared {
   readonly strings: readonly string[];
 }
 
+/** Also applies `withBlobsAsText`. */
 export function* prepare(connection: DriverConnection, source: string): Steps<Prepared> {
+  const prepared = yield* withStrings(connection, source);
+  const plan = yield* withBlobsAsText(connection, prepared.plan);
+  if (plan === prepared.plan) return prepared;
+  return { plan, strings: prepared.strings, compiled: yield* connection.compile(plan) };
+}
+
+function* withStrings(connection: DriverConnection, source: string): Steps<Prepared> {
   const strings: string[] = [];
   const probe = { connection, left: DRIVER_LIMITS.quoteProbesMax };
   for (let sql = source; ; probe.left -= 1) {
@@ -63,9 +73,19 @@ function* tableOf(connection: DriverConnection, sql: string): Steps<string | und
   return `CREATE TABLE ${name} (${columns}, ${sql.slice(first?.start, tokens.at(-1)?.end)})`;
 }
 
+export type Rewritten = Pick<Prepared, "plan" | "strings">;
+
+/** Whether its result columns need `originalName`. */
+export function isRewritten({ plan, strings }: Rewritten): boolean {
+  return strings.length > 0 || withoutConversions(plan.sql) !== plan.sql;
+}
+
 /** Returns the name that a result column would have had in the original statement. */
-export function originalName(name: string, { strings }: Prepared): string {
-  return strings.reduce((all, text) => all.split(quote(text, "'")).join(quote(text, '"')), name);
+export function originalName(name: string, { strings }: Rewritten): string {
+  return strings.reduce(
+    (all, text) => all.split(quote(text, "'")).join(quote(text, '"')),
+    withoutConversions(name),
+  );
 }
 
 /** Finds the occurrence that SQLite cannot resolve: only with it in backticks does the error change. */
