@@ -77,7 +77,8 @@ for (const [name, driver, options] of DRIVERS) {
       );
       expect(own).toEqual(real);
       // Only with better-sqlite3 do the blobs violate the table's constraint.
-      if (name !== "better-sqlite3") expect(real.flat().filter(([, rows]) => !Array.isArray(rows))).toEqual([]);
+      if (name !== "better-sqlite3")
+        expect(real.flat().filter(([, rows]) => !Array.isArray(rows))).toEqual([]);
       const refusal = (object: string) => expect.stringContaining(`column, as in the ${object},`);
       expect(refused.map(([, outcome]) => outcome)).toEqual(
         name === "better-sqlite3"

@@ -269,6 +269,13 @@ describe("conflicting evidence", () => {
     ['id,price,v\n1,9.5,"101,102"\n', "--column v=string", ["101,102"]],
     ['id,price,v\n1,9.5,"101,102,103"\n', "--column v=string", ["101,102,103"]],
     ["id\tv\n1\t12.500\n2\t950\n", "--decimal ,", [12500, 950]],
+    ["id,v\n1,12.1\n2,12.10\n3,7.2\n", "--column v=string", ["12.1", "12.10", "7.2"]],
+    ["id,v\n1,3.5\n2,3.50\n", "--column v=decimal-point", [3.5, 3.5]],
+    ["id;v\n1;12,10\n2;7,2\n", "--column v=decimal-comma", [12.1, 7.2]],
+    ["id,v\n1,12\n2,12.0\n", "--column v=string", ["12", "12.0"]],
+    ["id,v\n1,.5\n2,0.5\n", "--column v=string", [".5", "0.5"]],
+    ["id,v\n1,1.5e2\n2,150\n", "--column v=string", ["1.5e2", "150"]],
+    ["id,v\n1,1'000\n2,1000\n", "--column v=string", ["1'000", "1000"]],
     ["id,name,v,age\n1,Ada,Rome,36\n2,Bo,41\n", "--pad-short-rows", ["Rome", "41"]],
     ["id:ID;v\n'a';'Ada'\n", "--quote '", ["Ada"]],
     ['id\tv\n1\t"Heroes" live\n2\tLow\n', "--quote none", ['"Heroes" live', "Low"]],
@@ -280,7 +287,12 @@ describe("conflicting evidence", () => {
   });
 
   it.each<[string, string, unknown[]]>([
-    ["id,v\n1,3.5\n2,3.50\n", "", [3.5, 3.5]],
+    [
+      "id,v\n1,3.0\n2,3.25\n3,4\n4,1e-05\n5,3.25\n",
+      "",
+      [{ $float: 3 }, 3.25, { $float: 4 }, 1e-5, 3.25],
+    ],
+    ["id;v\n1;1.100\n2;2,5\n", "", [{ $float: 1100 }, 2.5]],
     ["id,v\n1,3.1\n2,3.10\n", "--column v=string", ["3.1", "3.10"]],
     ["id,v\n1,3.1\n2,3.10\n", "--key P:id,v", ["3.1", "3.10"]],
     ["id,v\n1,9.50\n2,12.25\n", "", [9.5, 12.25]],
@@ -309,8 +321,8 @@ describe("conflicting evidence", () => {
   it.each([
     ['id\tv\n1\t"Heroes\n2\tLow\n3\tSingle 12"\n', "--quote none reads them as rows"],
     [":ID,v:boolean\na,yes\n", "neo4j-admin reads it as false"],
-    ["id,gpa\n1,3.5\n2,3.50\n", '"3.50" loses its last zero; --column gpa=string'],
-    ["id,version_used\n1,3.11\n2,3.10\n", '"3.10" loses its last zero'],
+    ["id,a,b\n1,3.5,1\n2,3.50,1.0\n", "--column a=string --column b=string"],
+    ["id,version_used\n1,3.11\n2,3.10\n", '"3.10" would lose its last zero'],
     ["id,version\n1,3.9\n2,3.10\n", "version string"],
     ["Title\n\nid,v\n1,a\n,\nid,v\n", "5 read: 1 created, 0 matched, 4 skipped"],
   ])("in %j is reported", async (text, message) => {
@@ -320,14 +332,21 @@ describe("conflicting evidence", () => {
   it.each([
     ["conversion_rate", "0.25", "float"],
     ["Conversions", "0.25", "float"],
-    ["releaseRate", "0.25", "float"],
     ["intersection", "0.25", "float"],
-    ["price", "0.1", "float"],
+    ["price", "0.25", "float"],
     ["appVersion", "0.25", "string"],
     ["version_no", "0.1", "string"],
     ["subsection", "0.25", "string"],
   ])("is absent from the column %s with 0.10 and %s, a %s", async (name, other, type) => {
     expect(await run(`id,${name}\n1,0.10\n2,${other}\n`)).toContain(`, ${name} ${type}\n`);
+  });
+
+  it("between files stops values that would become one float", async () => {
+    const files = { "a.csv": "id,v\n1,12.1\n", "b.csv": "id,v\n2,12.10\n" };
+    const flags = "--nodes P=a.csv --nodes P=b.csv";
+    expect(await node.import(flags, files)).toMatch(/^failed.*b\.csv.*"12\.10".*v=string/s);
+    await node.import(`${flags} --column v=string`, files);
+    expect(await values()).toEqual(["12.1", "12.10"]);
   });
 
   it("between files gives a property one type", async () => {

@@ -36,6 +36,13 @@ describe("CSV into a table", () => {
     );
   });
 
+  it("infers no numeric in which two values would be equal", async () => {
+    const files = { "t.csv": "sku,price\n12.1,9.50\n12.10,7.2\n" };
+    expect(await node.import("--table t t.csv", files)).toMatch(/^failed.*"sku" is ambiguous/s);
+    expect(await node.import("--table t t.csv --column sku=string")).toContain("price numeric");
+    expect(await node.sql("SELECT DISTINCT sku FROM t ORDER BY 1")).toEqual([["12.1"], ["12.10"]]);
+  });
+
   it.each(["TRUNCATE t", "DROP TABLE t"])(
     "keeps empty rows and rows like the header after %s",
     async (statement) => {

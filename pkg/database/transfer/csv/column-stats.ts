@@ -8,6 +8,7 @@ import {
   normalizeNumber,
   plainInteger,
 } from "./numbers.js";
+import { Spellings } from "./spellings.js";
 
 const DECIMALS: readonly Decimal[] = [".", ","];
 /** A postal code, a telephone number, and a product code that resembles an exponent. */
@@ -38,9 +39,7 @@ export class ColumnStats {
   hasUnevenGroups = false;
   /** Whether a value such as `1,234.5` proves that the writer groups digits. */
   hasBothSeparators = false;
-  /** The first value such as `3.10`, whose last zero a float does not keep. */
-  padded: string | undefined;
-  readonly fractionLengths = new Set<number>();
+  readonly spellings = { ".": new Spellings("."), ",": new Spellings(",") };
   #numbers = 0;
   #dates = 0;
   /** The values that are not numbers, and the first of them. */
@@ -68,6 +67,7 @@ export class ColumnStats {
   add(text: string, line: number): void {
     if (plainInteger(text) !== undefined) {
       this.isBoolean = false;
+      if (!this.hasPlainIntegers) for (const one of DECIMALS) this.spellings[one].addPlainInteger();
       this.hasPlainIntegers = true;
       this.#numbers += 1;
     } else if (NULL_MARKER.test(text)) {
@@ -99,16 +99,15 @@ export class ColumnStats {
       const number = this.isValid[decimal] ? normalizeNumber(text, decimal) : undefined;
       this.isValid[decimal] =
         number !== undefined && (this.isNumeric || this.#isExact(text, number));
-      if (number !== undefined && /[.eE]/.test(number)) this.hasFraction[decimal] = true;
+      if (number === undefined) continue;
+      if (/[.eE]/.test(number)) this.hasFraction[decimal] = true;
+      if (!this.isNumeric) this.spellings[decimal].add(text, number);
     }
     if (!/[.,]/.test(text)) return;
     this.example ??= { line, text };
     this.hasBothSeparators ||= text.includes(".") && text.includes(",");
     this.isRound &&= text.endsWith("00");
     this.hasUnevenGroups ||= /^\D?\d\d?[.,]|[.,]0/.test(text);
-    const fraction = /[.,](\d{1,20})$/.exec(text)?.[1];
-    if (fraction !== undefined) this.fractionLengths.add(fraction.length);
-    if (/[1-9]0+$/.test(fraction ?? "")) this.padded ??= text;
   }
 
   #isExact(text: string, number: string): boolean {

@@ -9,6 +9,7 @@ import { meaningOf } from "./column-names.js";
 import { ColumnStats } from "./column-stats.js";
 import type { CsvTable } from "./csv-table.js";
 import { type Decimal, normalizeNumber } from "./numbers.js";
+import { unevenZeroIn } from "./spellings.js";
 
 interface Reading {
   readonly type: "long" | "double" | "boolean" | "string";
@@ -85,31 +86,37 @@ export async function surveyColumns(
   const proven = new Set(witnesses.map(({ stats }) => provenDecimal(stats, table)));
   const usesGroups = witnesses.some(({ stats }) => stats.hasBothSeparators);
   const common = run.options.decimal ?? (proven.size === 1 ? [...proven][0] : undefined);
-  const surveyed = new Map<number, SurveyedColumn>();
-  for (const column of columns) {
-    const { at, name, stats, use, stored } = column;
+  const noteOf = (name: string) => (text: string) =>
+    run.warn(`${table.path}: column ${shown(name)} ${text}`);
+  const read = columns.map((column) => {
+    const { name, stats, use, stored } = column;
     const override = overrides.get(name);
-    const note = (text: string) => run.warn(`${table.path}: column ${shown(name)} ${text}`);
     const isText =
       override === "string" ||
       stored === "other" ||
       (override === undefined && use === "id" && !stats.isCanonical);
-    let reading: Reading = isText
+    const given = (override === "string" ? undefined : override) ?? run.options.decimal;
+    const reading: Reading = isText
       ? { type: "string", decimal: common }
-      : decide(column, table, { given: override ?? run.options.decimal, common, usesGroups, note });
-    if ((override ?? stored) === undefined && use === "property" && reading.type === "double") {
-      const loss = await lossAsFloat(run, table, column, reading.decimal ?? ".");
-      if (loss !== undefined) {
-        note(`is read as strings, because ${loss}; ${asNumbers(name, reading.decimal)}`);
-        reading = { ...reading, type: "string" };
-      } else if (
-        stats.padded !== undefined &&
-        (stats.fractionLengths.size > 1 || meaningOf(name) === "ambiguous")
-      )
-        note(
-          `is read as floats, so ${shown(stats.padded)} loses its last zero; ${sh`--column ${name}=string`} keeps it`,
-        );
-    }
+      : decide(column, table, { given, common, usesGroups, note: noteOf(name) });
+    return { ...column, ...reading, override, isText };
+  });
+  const inferred = read.filter(
+    ({ type, use, override, stored }) =>
+      (type === "long" || type === "double") && use !== "number" && !(override ?? stored),
+  );
+  const losses = await findLosses(run, table, inferred);
+  // In any other column, the values may as well be measurements.
+  const doubts = losses.filter(({ isKey, name }) => !isKey && meaningOf(name) !== "numbering");
+  if (doubts.length > 0) throw ambiguousNumbers(table.path, doubts);
+  const surveyed = new Map<number, SurveyedColumn>();
+  for (const column of read) {
+    const { at, name, stats, use, stored, override, isText, type, decimal } = column;
+    const note = noteOf(name);
+    const loss = losses.find((one) => one.at === at)?.loss;
+    if (loss !== undefined)
+      note(`is read as strings, because ${loss}; ${asNumbers(name, decimal)}`);
+    let reading: Reading = { type: loss === undefined ? type : "string", decimal };
     // Stored as strings, these markers would decide the property's type for all later imports.
     const isAllNull = stats.hasMarkers && !stats.hasWordMarkers && !stats.hasValues;
     if (isAllNull && use === "property" && !isText && run.options.null === undefined)
@@ -134,11 +141,11 @@ function noteFloatIds({ name, stats }: Column, note: (text: string) => void): vo
   );
 }
 
-async function visitValues(
+async function visitValues<C extends Column>(
   run: ImportRun,
   table: CsvTable,
-  columns: readonly Column[],
-  visit: (column: Column, text: string, line: number) => void,
+  columns: readonly C[],
+  visit: (column: C, text: string, line: number) => void,
 ): Promise<void> {
   if (columns.length === 0) return;
   run.beginPhase("checking", table.size);
@@ -157,48 +164,70 @@ async function visitValues(
 }
 
 export const asNumbers = (name: string, decimal: Decimal | undefined): string =>
-  `${sh`--column ${name}=decimal-${decimal === "," ? "comma" : "point"}`} reads numbers`;
+  `${numberFlag(name, decimal)} reads numbers`;
 
-/** @returns the evidence that trailing zeros distinguish the values of a key or a numbering */
-async function lossAsFloat(
-  run: ImportRun,
-  table: CsvTable,
-  column: Column,
-  decimal: Decimal,
-): Promise<string | undefined> {
-  const { name, isKey, stats } = column;
-  const meaning = meaningOf(name);
-  if (stats.padded === undefined || (meaning !== "numbering" && !isKey)) return undefined;
-  return meaning === undefined
-    ? findCollision(run, table, column, decimal)
-    : `${shown(stats.padded)} would lose its last zero`;
+const numberFlag = (name: string, decimal: Decimal | undefined): string =>
+  sh`--column ${name}=decimal-${decimal === "," ? "comma" : "point"}`;
+
+interface Loss {
+  readonly name: string;
+  readonly decimal: Decimal | undefined;
+  /** What would happen to a value if it were read as a number. */
+  readonly loss: string;
 }
 
-/** Looks for two values that differ only in trailing zeros. */
-async function findCollision(
+export const lostZero = (text: string): string => `${shown(text)} would lose its last zero`;
+
+export function ambiguousNumbers(path: string, losses: readonly Loss[]): Error {
+  const problems = losses.map(
+    ({ name, loss }) => `column ${shown(name)} is ambiguous: as a number, ${loss}`,
+  );
+  const numbers = losses.map(({ name, decimal }) => numberFlag(name, decimal));
+  const strings = losses.map(({ name }) => sh`--column ${name}=string`);
+  return inputError(
+    path,
+    problems.join("; "),
+    `pass ${numbers.join(" ")} for numbers, or ${strings.join(" ")} to keep the text`,
+  );
+}
+
+/** Finds the columns in which a number would merge two values, or drop a zero that may matter. */
+async function findLosses<C extends Column & Reading>(
   run: ImportRun,
   table: CsvTable,
-  column: Column,
-  decimal: Decimal,
-): Promise<string | undefined> {
-  if (column.stats.fractionLengths.size === 1) return undefined;
+  columns: readonly C[],
+): Promise<(C & Loss)[]> {
+  const losses = new Map<C, string>();
+  const spellingsOf = ({ stats, decimal }: C) => stats.spellings[decimal ?? "."];
+  // A `numeric` keeps its zeros.
+  for (const column of columns.filter(({ use }) => use === "property")) {
+    const spellings = spellingsOf(column);
+    const zero = meaningOf(column.name) ? spellings.padded : unevenZeroIn([spellings]);
+    if (zero !== undefined) losses.set(column, lostZero(zero));
+  }
+  const open = columns.filter((one) => !losses.has(one) && spellingsOf(one).mayCollide);
   const seen = new KeySet();
-  let loss: string | undefined;
   try {
-    await visitValues(run, table, [column], (_, text, line) => {
-      const number = normalizeNumber(text, decimal) ?? "";
-      if (
-        /\.\d*[1-9]0*$/.test(number) &&
-        seen.add(0, number) &&
-        !seen.add(1, number.replace(/0+$/, ""))
-      )
-        loss ??= `${shown(text)} on line ${line} would equal an earlier value that is written differently`;
+    await visitValues(run, table, open, (column, text, line) => {
+      const { at, type, decimal = "." } = column;
+      const number = losses.has(column) ? undefined : normalizeNumber(text, decimal);
+      if (number === undefined || !seen.add(2 * at, text)) return;
+      if (seen.add(2 * at + 1, type === "long" ? String(BigInt(number)) : floatText(number)))
+        return;
+      losses.set(
+        column,
+        `${shown(text)} on line ${line} would equal an earlier value that is written differently`,
+      );
     });
-    return loss;
   } finally {
     seen.close();
   }
+  return [...losses].map(([column, loss]) => ({ ...column, loss }));
 }
+
+/** Unlike `String`, a float keeps the sign of zero. */
+const floatText = (number: string): string =>
+  Object.is(Number(number), -0) ? "-0" : String(Number(number));
 
 /** Between comma delimiters, "1,2" may also be a list, unless the column is declared as a number. */
 function provenDecimal(stats: ColumnStats, { delimiter }: CsvTable): Decimal | undefined {

@@ -231,7 +231,8 @@ export class CsvGraphInput implements GraphInput {
     stats: ColumnStats,
     decimal: TextStyle["decimal"],
   ): (() => void) | undefined {
-    if (stats.padded !== undefined && meaningOf(name) === "numbering") return undefined;
+    const { padded } = stats.spellings[decimal ?? "."];
+    if (padded !== undefined && meaningOf(name) === "numbering") return undefined;
     const { candidates, isBoolean } = stats;
     const remedy = isBoolean
       ? `the header ${name}:boolean reads booleans`

@@ -8,12 +8,13 @@ import { readExamples } from "../import/stored-types.js";
 import { KeySet } from "../key-set.js";
 import type { NodeFiles, RelationshipFiles } from "../options.js";
 import { type TextType, typeName } from "../typed-text.js";
-import { checkOverrides } from "./column-survey.js";
+import { ambiguousNumbers, checkOverrides, lostZero, overridesOf } from "./column-survey.js";
 import { EndpointInput } from "./endpoint-input.js";
 import type { HeaderColumn } from "./graph-header.js";
 import { CsvGraphInput, type IdGroup, type PropertyColumn } from "./graph-input.js";
 import { looseName } from "./header-line.js";
 import { IdGroups } from "./id-groups.js";
+import { unevenZeroIn } from "./spellings.js";
 
 /** @param specs - each with its kind; undefined if the header decides */
 export async function importCsvGraph(
@@ -60,6 +61,26 @@ function unifyTypes(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
       }
     }
   }
+  for (const pool of pools.values()) checkZeros(run, inputs, pool);
+}
+
+/** Each file may write a fixed number of decimals, and yet one has `3.1` and another `3.10`. */
+function checkZeros(
+  run: ImportRun,
+  inputs: readonly CsvGraphInput[],
+  pool: readonly PropertyColumn[],
+): void {
+  const overrides = overridesOf(run.options);
+  const floats = pool.filter(({ type, name }) => type === "double" && !overrides.has(name));
+  const spellingsOf = ({ stats, style }: PropertyColumn) => stats?.spellings[style.decimal ?? "."];
+  const zero = unevenZeroIn(floats.flatMap((column) => spellingsOf(column) ?? []));
+  const column = zero && floats.find((one) => spellingsOf(one)?.padded === zero);
+  const input = column && inputs.find(({ properties }) => properties.includes(column));
+  if (!input) return;
+  const { name, style } = column;
+  throw ambiguousNumbers(input.table.path, [
+    { name, decimal: style.decimal, loss: lostZero(zero) },
+  ]);
 }
 
 function commonType(pool: readonly PropertyColumn[]): TextType {
