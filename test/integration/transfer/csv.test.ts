@@ -105,6 +105,13 @@ describe("a file as people save it", () => {
     expect(await properties()).toEqual(expected);
   });
 
+  it("drops no row names, which R and pandas write in a first column without a name", async () => {
+    const content = '"","mpg"\n"Mazda RX4",21\n';
+    await expect(load(content)).rejects.toThrow(/column 1 has a value but no name/);
+    await load(content, { ignoreExtraColumns: true });
+    expect(await properties()).toEqual([{ mpg: 21 }]);
+  });
+
   it("infers a type only if no value loses anything", async () => {
     const { warnings } = await load(
       "id,phone,code,card,big,flag,gap,word,mixed\n1,+4930,1e5,12345678901234567890,9007199254740993,TRUE,\\N,NA,1\n2,+4940,2e5,1,1,false,3,x,one\n",

@@ -287,12 +287,14 @@ export class CsvTable {
     }
     const cause =
       at < length
-        ? `column ${at + 1} has a value but no name`
+        ? `column ${at + 1} has a value but no name; --header names the columns`
         : `it has ${fields.length} fields, and the header has ${length}: a value with ${JSON.stringify(this.delimiter)} needs quotes`;
     throw new RecordError(`${cause}; --ignore-extra-columns drops the extra values`);
   }
 
   #unnamedValue(fields: Fields): number {
+    // pandas and R write their index first, without a name. Only row numbers may be dropped.
+    if (this.names[0] === "" && /\D/.test(fields[0]?.trim() ?? "")) return 0;
     for (const at of this.#unnamed) if (fields[at]?.trim()) return at;
     for (let at = this.names.length; at < fields.length; at += 1) if (fields[at]?.trim()) return at;
     return -1;
