@@ -29,7 +29,7 @@ await graph.get("a", { after: receipt });
 await replicator.read("ONE", { after: (await graph.put("a")).bookmark });
 if (graph.replicator.kind === "raft") await graph.replicator.members();
 graph.whileLeader(({ put }) => put("a"));
-// @ts-expect-error An unset variable would open a temporary graph.
+// @ts-expect-error An unset variable is refused.
 await openGraph(process.env.DIRECTORY);
 
 const own = await openReplicator("./data", {

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { closeAllInOrder } from "../../base/index.js";
 import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { STRING, strict } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
@@ -68,9 +69,13 @@ export async function openGraph(...given: unknown[]): Promise<Graph> {
     }
     return open(options, []);
   }
-  const isUnset = given.length > 0 && !given[0];
+  if (given.length > 0 && !given[0]) {
+    const hint = "pass the directory; for a temporary graph, pass {} or no argument";
+    const message = "the graph was not opened, because its data directory is undefined or empty";
+    throw new ReplicationError("INVALID", message, { field: "dataDir", hint });
+  }
   const isMember = (settings["cluster.mode"] ?? "standalone") !== "standalone";
-  if (isUnset || isMember || "cluster.data_dir" in settings) {
+  if (isMember || "cluster.data_dir" in settings) {
     const text = "No dataDir is given, so the graph is temporary and close() deletes it";
     logger.log("warn", "configuration_doubtful", text);
   }

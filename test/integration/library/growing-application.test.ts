@@ -74,6 +74,10 @@ it("SM-25 commands that throw among pipelined ones are absent from the state and
   expect(await restored.read(keysOf)).toEqual(valid);
 });
 
+it.each([undefined, null, ""])("openGraph(%j) opens no temporary graph", async (dataDir) => {
+  await expect(openGraph(dataDir, { logger })).rejects.toMatchObject({ code: "INVALID" });
+});
+
 it("a member of a cluster warns that its graph is temporary", async () => {
   const [env = {}] = await clusterEnvironments("raft");
   const lines: LogLine[] = [];
