@@ -41,6 +41,7 @@ spec:
   replicas: 3
   serviceName: nornicdb-nodes
   # Readiness requires a leader, and the bootstrap needs all three pods.
+  # An update then replaces a pod even while another is down, so run nornicctl doctor before it.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: nornicdb}

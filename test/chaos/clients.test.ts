@@ -130,7 +130,6 @@ it("the table has every proxy file, and recommends only clients that always reco
 it.for([
   "examples/proxies/haproxy.cfg",
   "examples/proxies/sqlite-haproxy.cfg",
-  "docs/operations/deploy.md",
 ])("%s sets tcp-ut on each server, because HAProxy 2.6 does not inherit it", (file) => {
   const servers = readFileSync(path.join(ROOT, file), "utf8").match(/^ +server n\d .*/gm);
   expect(servers.filter((line) => !line.includes(" tcp-ut "))).toEqual([]);

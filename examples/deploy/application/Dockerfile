@@ -28,4 +28,5 @@ USER 10001:10001
 VOLUME /data
 EXPOSE 8080 7474 7688
 # Without npm or a shell, so that `run` receives SIGTERM and its leader hands over.
-CMD ["nornic-replication", "run", "--", "node", "app.mjs"]
+# The application's 5 s leave time for that within Docker's default stop timeout of 10 s.
+CMD ["nornic-replication", "run", "--stop-timeout", "5s", "--", "node", "app.mjs"]

@@ -31,12 +31,13 @@ data:
       option srvtcpka
       srvtcpka-idle 1s
       srvtcpka-intvl 1s
+      srvtcpka-cnt 3
       option redispatch 1
       option httpchk GET /serving
       default-server check inter 1s fastinter 250ms downinter 500ms fall 3 rise 1 resolvers dns init-addr none
-      server app-0 "app-0.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
-      server app-1 "app-1.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
-      server app-2 "app-2.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474 tcp-ut 4s
+      server app-0 "app-0.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474
+      server app-1 "app-1.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474
+      server app-2 "app-2.app-nodes.${NAMESPACE}.svc.cluster.local:8080" port 7474
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -121,6 +122,7 @@ spec:
   replicas: 3
   serviceName: app-nodes
   # Readiness requires a leader, and the bootstrap needs all three pods.
+  # An update then replaces a pod even while another is down, so run nornicctl doctor before it.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: app}
@@ -128,8 +130,8 @@ spec:
     metadata:
       labels: {app: app}
     spec:
-      # 10 s for the application to stop, and 10 s for the node.
-      terminationGracePeriodSeconds: 30
+      # At most 5 s for the application, 270 s to log 4 GiB of its last files, and 10 s for the node.
+      terminationGracePeriodSeconds: 300
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -155,8 +157,6 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # Needed only by defineStateMachine: change it with the image.
-            # - {name: NORNICDB_CLUSTER_RELEASE_ID, value: "app:1"}
             # The node rereads both files when the secret changes.
             - {name: NORNICDB_AUTH_TOKENS_FILE, value: /secrets/tokens}
             - {name: NORNICDB_CLUSTER_SECRET_FILE, value: /secrets/secret}

@@ -1,10 +1,21 @@
+import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { matchesGlob } from "node:path";
-import { expect, it } from "vitest";
+import { buffer } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { expect, it, onTestFinished } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { parseRunOptions } from "../../../cmd/run/command-line.js";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
+import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
+import { testDirectory } from "../../harness/access.js";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import {
   exampleProject,
@@ -20,6 +31,11 @@ import { repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 const DOCKERFILE = readExample("Dockerfile");
+const COMMAND = JSON.parse(DOCKERFILE.split("\nCMD ")[1]);
+const DOCKER_STOP_MS = 10_000;
+const CLOSE_MS = 10_000;
+/** As measured in docs/benchmarks.md. */
+const LOG_MS_PER_MB = 65;
 const OBJECTS = parseAllDocuments(readExample("kubernetes.yaml").replaceAll("#backup ", "")).map(
   (one) => one.toJS(),
 );
@@ -67,6 +83,55 @@ it("the image keeps the file outside the data directory, and contains no databas
   expect(["app.mjs", "src/users.db.ts", "src/backup"].filter(isIgnored)).toEqual([]);
 });
 
+it("a stop has time for the application, its last files and the handover", () => {
+  const { stopTimeoutMs } = parseRunOptions(COMMAND.slice(2));
+  const filesMs = (FILE_LIMITS.totalBytesMax / 1e6) * LOG_MS_PER_MB;
+  const unitSeconds = Number(/^TimeoutStopSec=(\d+)/m.exec(readExample("app.service"))?.[1]);
+  for (const seconds of [spec.template.spec.terminationGracePeriodSeconds, unitSeconds])
+    expect(seconds * 1_000).toBeGreaterThan(stopTimeoutMs + filesMs + CLOSE_MS);
+  expect(stopTimeoutMs + SUPERVISOR_LIMITS.settleWaitMs).toBeLessThan(DOCKER_STOP_MS);
+});
+
+it("the proxy passes an upload that the application reads late", requires("haproxy"), async () => {
+  const server = createServer(async (request, response) => {
+    if (request.method === "PUT") await sleep(6_000);
+    response.end(`${(await buffer(request).catch(() => "")).length}`);
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close().closeAllConnections());
+  await once(server, "listening");
+  const { port } = server.address();
+  const send = async (shipped: string) => {
+    const [proxyPort] = await freePorts(1);
+    const local = shipped
+      .replace("parse-resolv-conf", "nameserver unused 127.0.0.1:9")
+      .replace(/bind \S+/, `bind 127.0.0.1:${proxyPort}`)
+      .replace(/\S+:8080"? port 7474/g, `127.0.0.1:${port}`);
+    startHaproxy(testDirectory(), local);
+    const proxy = `http://127.0.0.1:${proxyPort}`;
+    await until("the proxy has a member", async () => (await fetch(proxy)).ok);
+    return upload(proxy, "x".repeat(10_000_000));
+  };
+  const sizes = await Promise.all([PROXY, readExample("haproxy.cfg")].map(send));
+  expect(sizes).toEqual(["10000000", "10000000"]);
+});
+
+/**
+ * Runs the guide's update with a `kubectl` that only executes `doctor` in a pod.
+ * @returns the steps that would have replaced a pod
+ */
+async function update(cwd: string, members: readonly { env: object }[]): Promise<string[]> {
+  const page = readFileSync(`${ROOT}/docs/operations/deploy.md`, "utf8");
+  const block = page.split("```").find((one) => one.includes("kubectl set image"));
+  const ofPods = members.map(({ env }, at) => {
+    const variables = Object.entries(env).map(([name, value]) => `${name}='${value}'`);
+    return `"exec ${PODS[at]} -- nornicctl doctor") cd "${cwd}/${PODS[at]}" && ${variables.join(" ")} "${process.execPath}" "${NORNICCTL}" doctor >&2;;`;
+  });
+  const steps = `"set image"*) echo image;; *'"partition":0'*) echo rest;;`;
+  const kubectl = `kubectl() ( case "$*" in ${ofPods.join(" ")} ${steps} esac )`;
+  const { stdout } = await promisify(execFile)("sh", ["-c", `${kubectl}\n${block}\ntrue`]);
+  return stdout.match(/\w+/g) ?? [];
+}
+
 it("the manifest's members serve the example behind its proxy, through a rollout", {
   ...requires("haproxy"),
   ...repetition(),
@@ -96,8 +161,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
       .replaceAll('"/secrets', `"${cwd}`);
     const env = JSON.parse(text);
     const volume = workOnVolume(cwd, `${cwd}/${pod}`);
-    const command = JSON.parse(DOCKERFILE.split("\nCMD ")[1]);
-    return { ...startMember(volume, command, env, urlOf(pod, "admin")), env };
+    return { ...startMember(volume, COMMAND, env, urlOf(pod, "admin")), env };
   };
   const passes = async (pod: string, { httpGet }) =>
     (await fetch(urlOf(pod, httpGet.port) + httpGet.path)).ok;
@@ -117,6 +181,7 @@ it("the manifest's members serve the example behind its proxy, through a rollout
   const link = await upload(proxy, "A poster");
   for (const [at, pod] of PODS.entries()) {
     expect(await members[at].kill("SIGTERM")).toMatchObject({ code: 0 });
+    if (at === 0) expect(await update(cwd, members)).toEqual([]);
     members[at] = start(pod);
     await until(`${pod} is ready`, () => passes(pod, container.readinessProbe));
     expect(await passes(pod, container.startupProbe)).toBe(true);
@@ -131,4 +196,5 @@ it("the manifest's members serve the example behind its proxy, through a rollout
   await expectHealthy(
     members.map(({ env }, at) => ({ url: urls[at], env: { ...env, NORNICDB_TOKEN } })),
   );
+  expect(await update(cwd, members)).toEqual(["image", "rest"]);
 });
