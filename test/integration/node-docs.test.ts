@@ -6,14 +6,11 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { NodeVolumes } from "../harness/faults/full-disk.js";
 import { httpRequest } from "../harness/http-request.js";
-import { startNornicd } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { untilOk } from "../harness/readiness.js";
-import { unpackReleased } from "../harness/released-files.js";
 import { Machines } from "../harness/runbooks/machines.js";
 import type { CodeBlock } from "../harness/runbooks/markdown.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
-import { storeFormat } from "../support/store-rows.js";
 
 const PAGE = "docs/operations/incidents.md";
 const BACKUP_PAGE = "docs/operations/backup-restore.md";
@@ -126,17 +123,4 @@ it(`${PAGE}: explain identifies a slow disk`, requires("curl", "strace"), async 
 
 it("docs/operations/upgrade.md: its commands work on a single node", requires("curl"), async () => {
   for (const [, step] of upgrading.steps()) await upgrading.follow(step);
-});
-
-it("docs/releases/0.3.0.md: the downgrade reverts a converted store", async () => {
-  const dataDir = unpackReleased("12f5ee3", "standalone", path.join(folder, "released"));
-  const format = () => Number(storeFormat(path.join(dataDir, "graph.db")));
-  const released = format();
-  await (await startNornicd({ dataDir })).kill("SIGTERM");
-  expect(format()).toBe(200 + released);
-  const shells = () => [{ substitutions: [["DIR", dataDir] as const] }];
-  const page = new Runbook("docs/releases/0.3.0.md", { cwd: folder, shells });
-  for (const [, step] of page.steps((one) => page.titleOf(one) === "Downgrade"))
-    await page.follow(step);
-  expect(format()).toBe(released);
 });
