@@ -45,5 +45,4 @@ export const SHORT_CHAOS = {
   soak: { MINUTES: 0.5, WARM_UP_WRITES: 0, only: "lose nothing" },
   sqlite: { WRITES: 2_000, MIB: 32, only: "generated writes|catches up" },
   "sqlite-transactions": { TRANSACTIONS: 600, ROUNDS: 3, only: "raft" },
-  upgrade: { only: "mixed-version cluster" },
 };

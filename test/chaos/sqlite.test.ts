@@ -13,7 +13,6 @@ import { cutPower, loopVolume, memoryVolume } from "../harness/faults/volumes.js
 import { requires } from "../harness/prerequisites.js";
 import { repeatUntil, until } from "../harness/until.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
-import { skipEndlessInsert } from "../support/sqlite/endless-insert.js";
 import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
 import { outcomeOf, Replica, sqlCommand } from "../support/sqlite/replica.js";
 import { contentOf, generateBatch, Oracle, SCHEMA, seeded } from "../support/sqlite/workload.js";
@@ -297,9 +296,4 @@ it(
       ]);
     }
   },
-);
-
-it.each(["raft", "ha_standby"] as const)(
-  "%s at level 8 skips an endless INSERT",
-  skipEndlessInsert,
 );

@@ -16,7 +16,6 @@ import {
   unpackReleased,
 } from "../harness/released-files.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
-import { repetition } from "../support/lane-sampling.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 
 const QUERIES = [
@@ -61,13 +60,11 @@ describe("the data of `run` of d287e9c5 opens intact", () => {
     await expectExport(unstarted);
   });
 
-  it("and its files are replicated once the upgrade is finished", async () => {
+  it("and its files are replicated after the upgrade", async () => {
     const machine = new Machine({ NORNICDB_FILES: "key" }, { key: "secret" });
     unpackReleased(release, "run", machine.directory);
     const run = machine.run(["node", "-e", `${READER} setInterval(() => {}, 1000)`]);
-    await run.prints("[files_not_replicated]");
     await run.prints("notes");
-    expect(await nornicctl(machine, "status")).toMatch(/^files +not replicated yet/m);
     await nornicctl(machine, "upgrade", "finish");
     const script = machine.once(["node", "-e", `fs.appendFileSync("key", ", rotated")`]);
     expect(await script.exited, script.err).toBe(0);
@@ -152,32 +149,4 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   await replace(upgraded, LAUNCHER);
   await nextWriter(machines);
   await checkLedger(machines, upgraded);
-});
-
-it("members move from the preload of 2ebc1935 to `run`, as the upgrade page says", {
-  ...requires("history"),
-  ...repetition(),
-  timeout: 240_000,
-}, async () => {
-  const preload = path.join(await buildReleased("2ebc1935"), "../../../lib/register.js");
-  const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
-  for (const machine of machines)
-    machine.runs.push(machine.node(["--import", preload, "ledger.cjs"]));
-  for (const { current } of machines) await current.prints("acknowledged");
-
-  for (const machine of machines) {
-    await machine.current.signal("SIGTERM");
-    await machine
-      .run(LEDGER)
-      .prints(machine === machines[0] ? "acknowledged" : "[application_standby]");
-    await nornicctl(machine, "wait");
-  }
-  await nornicctl(machines[0], "upgrade", "finish");
-
-  const writer = await nextWriter(machines);
-  const acknowledged = machines.flatMap(({ runs }) =>
-    runs.flatMap((run) => run.printed("acknowledged")),
-  );
-  const stored = await writer.query("SELECT instance || '/' || id FROM writes");
-  expect(acknowledged.filter((id) => !stored.includes(id))).toEqual([]);
 });

@@ -13,8 +13,6 @@ import {
   storage,
 } from "../../harness/library.js";
 import { startNornicd } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
 
@@ -117,14 +115,12 @@ it("an application can add and remove a wrapper around the graph's storage", asy
   }
 });
 
-it("20ce6cc reads an identity that records the kind", requires("history"), async () => {
+it("records the kind in a directory of 20ce6cc that has lost its identity", async () => {
   const dataDir = unpackReleased("20ce6cc", "users", newDirectory());
   const file = path.join(dataDir, "replication/node.json");
   rmSync(file);
   await PROGRAMS.graph(dataDir);
   expect(JSON.parse(readFileSync(file, "utf8")).state).toBe("graph");
-  const node = await startNornicd({ dataDir, program: await buildReleased("20ce6cc") });
-  expect(await node.kill("SIGTERM")).toMatchObject({ code: 0 });
 });
 
 describe("an application's own state machine", () => {

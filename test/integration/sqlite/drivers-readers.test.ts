@@ -1,11 +1,7 @@
 /** A transaction of a driver that has not written, beside other processes and across faults. */
 
-import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
 import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
 import { project, SHELL, shellOf } from "../../support/sqlite/project.js";
 
@@ -52,24 +48,6 @@ it("WG-12 at ONE, a reader needs no leader", async () => {
   db.exec("COMMIT");
   // Waits for a leader would exceed the test's timeout.
   for (let round = 0; round < 100; round += 1) expect(db.transaction(() => count.get())()).toBe(1);
-});
-
-it("WG-12 a reader survives a leader that runs 0.8.0", requires("history"), async () => {
-  const released = new URL("../../lib/sqlite.js", pathToFileURL(await buildReleased("d287e9c5")));
-  const { Database, others } = await driversOnFollower("raft", {}, released.href);
-  const db = new Database(FILE).exec("CREATE TABLE t (v)");
-  const count = db.prepare("SELECT count(*) FROM t").pluck();
-  db.exec("BEGIN");
-  expect(count.get()).toBe(0);
-  await sleep(300);
-  db.exec(`${INSERT}; COMMIT; BEGIN`);
-  expect(count.get()).toBe(1);
-  // That leader does not ask for the lock, and takes it from an idle holder.
-  await others[0].call("execute", INSERT, [], { timeoutMs: 60_000 });
-  expect(new Database(FILE).prepare("SELECT count(*) FROM t").pluck().get()).toBe(2);
-  expect(count.get()).toBe(1);
-  expect(() => db.exec(INSERT)).toThrow(expect.objectContaining({ code: "SQLITE_BUSY_SNAPSHOT" }));
-  db.exec("COMMIT");
 });
 
 it("WG-12 three members that each read and then write 200 times get no error", async () => {

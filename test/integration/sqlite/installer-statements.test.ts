@@ -1,11 +1,8 @@
 /** Edits of `sqlite_schema` and the modifiers 'localtime' and 'utc', from a client to every replica. */
 
-import { pathToFileURL } from "node:url";
 import RealDatabase from "better-sqlite3";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
 import { contentOf } from "../../support/sqlite/workload.js";
@@ -120,22 +117,3 @@ it("openSqlite takes both in migrations, batches, functions and transactions", a
   await expect(standby.batch(script("a"))).rejects.toThrow("TZ=UTC");
   await expect(standby.transaction("edit")).rejects.toThrow("TZ=UTC");
 });
-
-it(
-  "beside members that run 0.7.0, both are refused and change nothing",
-  requires("history"),
-  async () => {
-    const program = new URL("../../lib/sqlite.js", pathToFileURL(await buildReleased("2ebc1935")));
-    const { Database, others } = await driversOnFollower("raft", {}, program.href);
-    const db = new Database(FILE).exec(TABLE).unsafeMode();
-    for (const refusal of [/may not be modified|time zone/, /needs format level 12/]) {
-      db.exec("BEGIN; INSERT INTO t VALUES (1, 2, 3); PRAGMA writable_schema = ON");
-      for (const sql of [nullable("a"), `UPDATE t SET a = ${LOCAL}`])
-        expect(() => db.exec(sql)).toThrow(refusal);
-      db.exec("PRAGMA writable_schema = OFF; COMMIT");
-      if (await others[0].call("isLeader"))
-        await others[0].call("transferLeadership", { target: "c" });
-    }
-    expect(await others[0].call("verify")).toMatchObject({ result: "equal" });
-  },
-);

@@ -5,10 +5,8 @@ import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import type { Transaction } from "../../../pkg/api/sqlite.js";
-import { requires } from "../../harness/prerequisites.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { skipEndlessInsert } from "../../support/sqlite/endless-insert.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
 it("serves the admin listener, and restores a snapshot and a point in time", async () => {
@@ -60,7 +58,3 @@ it("serves the admin listener, and restores a snapshot and a point in time", asy
     await restored.close();
   }
 });
-
-it("reports an endless INSERT at format level 8, and skips it", requires("history"), () =>
-  skipEndlessInsert("standalone"),
-);

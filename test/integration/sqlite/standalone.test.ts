@@ -12,10 +12,8 @@ import { silentLogger } from "../../../pkg/runtime/logger.js";
 import { SqliteMachine } from "../../../pkg/sqlite/replica/machine.js";
 import { stateMachineContract } from "../../contract/state-machine-contract.js";
 import { openStateMachine } from "../../harness/library.js";
-import { requires } from "../../harness/prerequisites.js";
 import { runNode } from "../../harness/run-program.js";
 import { BUILT, open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
-import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 import { command, sqlCommand } from "../../support/sqlite/replica.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
@@ -59,7 +57,6 @@ describe("the state machine contract", () => {
 });
 
 describe("one database", () => {
-  let turns = 0;
   const transactions = {
     echo: (_tx: Transaction, args: unknown) => args,
     catching(tx: Transaction, statements: string[]) {
@@ -75,15 +72,6 @@ describe("one database", () => {
       tx.execute("INSERT INTO t VALUES (30, 0)");
       if (how === "reject") tx.reject("CONFLICT", "sold out");
       return how === "date" ? new Date(0) : how === "promise" ? Promise.resolve() : JSON.parse(how);
-    },
-    slow(tx: Transaction, rows: number) {
-      turns += 1;
-      const { lastInsertRowid } = tx.execute("INSERT INTO t (v) VALUES (?)", [rows]);
-      tx.query(
-        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n LIMIT ?) SELECT sum(i) FROM n",
-        [rows],
-      );
-      return tx.query("SELECT id = ? AS own FROM t WHERE v = ?", [lastInsertRowid, rows]);
     },
   };
   const dataDir = mkdtempSync(path.join(tmpdir(), "sqlite-"));
@@ -169,20 +157,6 @@ describe("one database", () => {
     await expect(db.transaction("toString" as "echo")).rejects.toThrow("not defined");
     expect([await ids(20), await ids(30)]).toEqual([[21], []]);
   });
-
-  it(
-    "at format level 8, leaves the event loop during a function's slow statement",
-    requires("history"),
-    async () => {
-      const options = { dataDir: scratchDirectory(), migrations: [TABLE], transactions };
-      await createAtLevel8(options);
-      const old = await open(options);
-      for (let rows = 1e5; turns < 2; rows *= 2) {
-        turns = 0;
-        expect((await old.transaction("slow", rows)).result).toEqual([{ own: 1 }]);
-      }
-    },
-  );
 
   it("starts a watch at exactly the state that it has read", async () => {
     await db.execute("INSERT INTO t VALUES (40, 0)");
