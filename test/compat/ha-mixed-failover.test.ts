@@ -63,5 +63,9 @@ it.for(["a", "b"])(
     await mixed.start("b", "standby");
     expect((await during).status).toBe(201);
     expect(await mixed.has("a", "during")).toBe(true);
+    // A standby of either release has its reads confirmed by a primary of the other.
+    const read = `${mixed.node("b").url}/nodes/during${old === "b" ? "?consistency=LEADER" : ""}`;
+    expect((await httpRequest(read)).status).toBe(200);
+    expect((await httpRequest(`${mixed.node("b").url}/read-only`)).status).toBe(200);
   },
 );

@@ -1,7 +1,13 @@
 import { expect } from "vitest";
 import { repeated } from "../../support/lane-sampling.js";
 import type { Written } from "../drivers/driver.js";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
+import {
+  type Guarantee,
+  REPLICATED_MODES,
+  type Setup,
+  SINGLE_THREAD,
+  THREADED,
+} from "../harness/guarantee.js";
 import { expectRefusal } from "../harness/steps.js";
 
 const BOOKMARK_FORMS: Readonly<Record<string, (write: Written, earlier: Written) => unknown>> = {
@@ -13,6 +19,8 @@ const BOOKMARK_FORMS: Readonly<Record<string, (write: Written, earlier: Written)
   string: ({ receipt: { index, term } }) => `nb1:${index.toString(36)}:${term.toString(36)}`,
   list: ({ response }, earlier) => [earlier.response, response, earlier.receipt.index],
 };
+
+const DEFAULT_LEVEL: Setup = {};
 
 export const reads: readonly Guarantee[] = [
   {
@@ -98,6 +106,19 @@ export const reads: readonly Guarantee[] = [
       await leader.stop();
       await expect.poll(() => follower.httpStatus("/read-only")).toBe(503);
       await expectRefusal(read(), "LAGGING");
+    },
+  },
+  {
+    title: "by default, a leader that was cut off and replaced refuses reads, and fails /read-only",
+    setup: DEFAULT_LEVEL,
+    modes: repeated(["ha_standby"], REPLICATED_MODES),
+    async run(cluster) {
+      const { leader } = cluster;
+      await cluster.put(leader, "replaced");
+      leader.network.cut();
+      await cluster.put(await cluster.successorOf(leader), "replaced");
+      await expect(leader.read()).rejects.toMatchObject({ code: "NO_LEADER" });
+      expect(await leader.httpStatus("/read-only")).toBe(503);
     },
   },
   ...repeated(["ONE", "LEADER"], ["ONE", "LEADER", "ALL"]).map(

@@ -1,14 +1,17 @@
 /** The features of every front end, through every way of reaching a cluster. */
 
+import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
 import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
+import { untilWritable } from "../../harness/readiness.js";
 import { until } from "../../harness/until.js";
 import { repeated, repetition } from "../../support/lane-sampling.js";
 import { boltFeatures } from "./bolt-features.js";
 import { cliFeatures } from "./cli-features.js";
 import { httpFeatures } from "./http-features.js";
+import { everywhere, overSql, readsThrough } from "./lone-reads.js";
 import { ownWrites } from "./own-writes.js";
 import { type CurrentRoute, clientsOf, type Route, startCluster, TX } from "./route.js";
 import { sqlFeatures } from "./sql-features.js";
@@ -100,8 +103,36 @@ describe("a Raft cluster", { timeout: 120_000 }, () => {
 });
 
 describe("through a standby", { timeout: 120_000 }, () => {
-  const { direct } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
-  features(() => direct("standby"), repeated([ownWrites], ALL));
+  const { cluster, direct, nodes } = useCluster({ mode: "ha_standby", members: PAIR }, PAIR);
+  describe("features", () => features(() => direct("standby"), repeated([ownWrites], ALL)));
+
+  it("HA-51 a lone primary serves reads, and a lone standby only those at ONE", async () => {
+    const [primary, standby] = await nodes();
+    const idOf = (node: unknown) => PAIR.find((id) => cluster().node(id) === node) as string;
+    const [primaryId, standbyId] = [idOf(primary), idOf(standby)];
+    const { http, ctl } = clientsOf(primary!);
+    const put = (v: string) => http("PUT", "/nodes/lone", { labels: ["Lone"], properties: { v } });
+    await put("old");
+    expect(await readsThrough(standby!)).toEqual(everywhere("old", 200));
+    await cluster().kill(standbyId);
+    await until("writes stop", async () => !(await cluster().isOk(primaryId, "/primary")));
+    expect(await readsThrough(primary!)).toEqual(everywhere("old", 200));
+
+    await ctl(["promote", "--others-stopped"]);
+    await untilWritable(cluster(), primaryId);
+    expect((await put("new")).status).toBe(200);
+    await cluster().kill(primaryId);
+    await cluster().launch(standbyId);
+    const stale = cluster().node(standbyId);
+    expect(await readsThrough(stale)).toEqual(everywhere("unavailable", 503));
+    const atOne = `SET nornic.read_consistency = one; SELECT v FROM "Lone"`;
+    expect(await overSql(stale, atOne)).toMatchObject([{}, { rows: [{ v: "old" }] }]);
+    for (const [name, ...flags] of [["all.jsonl"], ["table.csv", "--table", '"Lone"']]) {
+      const file = `${cluster().directory}/${name}`;
+      await clientsOf(stale).ctl(["export", file, ...flags, "--consistency", "ONE"]);
+      expect(readFileSync(file, "utf8")).toMatch(/\bold\b/);
+    }
+  });
 });
 
 describe("further deployments", repetition(), () => {

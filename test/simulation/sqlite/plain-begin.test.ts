@@ -137,6 +137,15 @@ it.for([
   expect(await elapsedMs(cluster, handleOn(cluster.leader)(INCREMENT))).toBeGreaterThan(1_000);
 });
 
+it("HA-51 without an arbiter, a primary that has lost its standby reads at once", async () => {
+  const settings = { NORNICDB_CLUSTER_HA_ARBITER: "peer", NORNICDB_CLUSTER_HA_ARBITER_ADDR: "" };
+  const cluster = await SqliteCluster.start("ha_standby", SCHEMA, { settings });
+  const reader = handleOn(cluster.leader);
+  cluster.isolate(cluster.follower, true);
+  await cluster.time.advance(10_000);
+  expect(await elapsedMs(cluster, reader(`${READ}; BEGIN; ${READ}; COMMIT`))).toBeLessThan(50);
+});
+
 it.for(["LEADER", "ONE"] as const)(
   "WG-12 at %s, three members that each read and then write get no error",
   async (level) => {
