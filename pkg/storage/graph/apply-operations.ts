@@ -6,11 +6,11 @@ import { canonicalText, labelsText } from "../canonical.js";
 import { findConstraintViolation } from "../index/constraint-check.js";
 import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
 import { STORAGE_LIMITS } from "../limits.js";
-import { withTypesOf } from "../values/kept-types.js";
 import { edgeKey, nodeKey } from "./command-keys.js";
 import type { DecodedCommand } from "./commands.js";
 import { areCreationsNew, isCreation } from "./creations.js";
 import type { Operation, OperationResult, Precondition, Properties } from "./graph.js";
+import { withTypesOf } from "./kept-types.js";
 import { edgeRecord, type IndexRecord, indexRecord, nodeRecord, resolvedEdge } from "./records.js";
 import type { WriteSet } from "./write-set.js";
 

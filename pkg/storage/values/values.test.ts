@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { anyFloat, anyInteger, anyStorable } from "../../../test/support/values.js";
 import type { JsonValue } from "../../base/index.js";
 import { canonicalText } from "../canonical.js";
+import { withTypesOf } from "../graph/kept-types.js";
 import {
   DateValue,
   equals,
@@ -21,7 +22,6 @@ import {
   toStored,
   type Value,
 } from "./index.js";
-import { withTypesOf } from "./kept-types.js";
 
 const anyNumber = fc.oneof(anyInteger, anyFloat);
 /** Generates pairs of values that are often nearly equal. */

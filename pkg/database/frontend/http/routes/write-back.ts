@@ -4,7 +4,7 @@
  */
 
 import type { JsonObject } from "../../../../base/index.js";
-import { withTypesOf } from "../../../../storage/values/kept-types.js";
+import { withTypesOf } from "../../../../storage/graph/kept-types.js";
 import type { Service } from "../../../service/index.js";
 import { type Fields, isMap } from "../plain-data.js";
 
