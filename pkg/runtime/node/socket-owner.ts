@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { codeOf } from "./system-error.js";
 
 /** A user id; `absent` if no process holds the socket; `unknown` if the system does not tell. */
-export type SocketOwner = number | "absent" | "unknown";
+type SocketOwner = number | "absent" | "unknown";
 
 type Endpoints = Pick<Socket, "localAddress" | "localPort" | "remoteAddress" | "remotePort">;
 

@@ -7,15 +7,19 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
 import { loadConfig } from "../../../pkg/config/index.js";
+import { createHttpServer } from "../../../pkg/database/frontend/http/index.js";
+import { silentLogger } from "../../../pkg/runtime/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { handshake, send, startServingNode, testDirectory } from "../../harness/access.js";
 import { startContained } from "../../harness/faults/containers.js";
 import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
+import { openGraph, openReplicator } from "../../harness/library.js";
 import { NORNICD } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { ACCEPTED, ALL_PROTOCOLS, signIn, sqlClient } from "../../harness/users.js";
 import { run } from "../../support/nornicctl.js";
+import { createTestService } from "../../support/service.js";
 
 const NOBODY = 65_534;
 const PASSWORD = "password-of-ops";
@@ -121,6 +125,36 @@ describe("SV-11 another system user", { ...requires("linux", "root"), timeout: 6
     const { url } = await server.ready;
     expect(await tryBoth(url)).toEqual([200, "hello_ok", 200]);
     expect(await tryBoth(await asAnotherUser(url))).toEqual([401, "hello_error", 200]);
+  });
+
+  it("is refused by the admin listener of a program", async () => {
+    const [port] = await freePorts(1);
+    const settings = { "admin.addr": `127.0.0.1:${port}` };
+    const node = await openReplicator({ dataDir: testDirectory(), settings });
+    onTestFinished(() => node.close());
+    const url = `http://127.0.0.1:${port}`;
+    expect((await send("GET", `${url}/admin/snapshot`)).status).toBe(200);
+    expect((await send("GET", `${await asAnotherUser(url)}/admin/snapshot`)).status).toBe(401);
+  });
+
+  it("gets no application data from /health", async () => {
+    const system = { timers: systemTimers, random: systemRandom, logger: silentLogger };
+    const authentication = { kind: "owner" };
+    const { service, replicator } = createTestService({
+      ...system,
+      clock: systemClock,
+      authentication,
+    });
+    const reason = "the state machine's apply threw: no account for ada";
+    const health = await replicator.health();
+    replicator.health = async () => ({ ...health, reason });
+    const address = { host: "127.0.0.1", port: 0 };
+    const server = await createHttpServer({ ...system, service, address, metricsText: () => "" });
+    onTestFinished(() => server.close());
+    const url = `http://127.0.0.1:${(await server.listen()).port}`;
+    expect((await send("GET", `${url}/health`)).text).toContain(reason);
+    const { text } = await send("GET", `${await asAnotherUser(url)}/health`);
+    expect(text).toContain("apply threw (details are in the node's log)");
   });
 
   it("is refused by an embedded graph, and admitted as a stored user", async () => {
