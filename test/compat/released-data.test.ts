@@ -165,6 +165,19 @@ describe.each(releasesFrom("689cf09"))("SQLite transactions of %s are intact", (
   });
 });
 
+it("SM-15 replays a migration of 37652fb that returned a part of the state", async () => {
+  const initial = () => ({ outer: { inner: { count: 0 } } });
+  const migrate = (state: object) => Object(state).outer.inner;
+  // The fixture has no snapshot, and its log has a `ping` before and after the migration.
+  const node = await openStateMachine(
+    { version: 2, initial, migrate, commands: { ping() {} } },
+    { dataDir: unpackReleased("37652fb", "partial-migration", newDirectory()) },
+  );
+  onTestFinished(() => node.close());
+  await node.apply({ op: "ping" } as never);
+  expect(await node.read(structuredClone)).toEqual({ count: 0 });
+});
+
 describe("the log of 5328f304", () => {
   const unpack = (name: string) => unpackReleased("5328f304", name, newDirectory());
 

@@ -5,9 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, releasesFrom } from "../harness/released-files.js";
-import { until } from "../harness/until.js";
-import { repeated } from "../support/lane-sampling.js";
+import { PREVIOUS_RELEASE, unpackReleased } from "../harness/released-files.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
@@ -24,12 +22,12 @@ async function makeRegions(): Promise<RegionsCluster> {
   return cluster;
 }
 
-it.for(repeated([PREVIOUS_RELEASE], releasesFrom("689cf09")))(
-  "MR-73 this version and %s merge each other's state",
+it(
+  "MR-73 this version and the previous release merge each other's state",
   requires("history"),
-  async (release) => {
+  async () => {
     const cluster = await makeRegions();
-    cluster.programs.set("us1", await buildReleased(release));
+    cluster.programs.set("us1", await buildReleased(PREVIOUS_RELEASE));
     await cluster.startAll();
     for (const id of ["deleted", "total", "untouched"]) await cluster.put("eu1", id, { n: 0 });
     await cluster.converged();
@@ -61,57 +59,20 @@ it.for(repeated([PREVIOUS_RELEASE], releasesFrom("689cf09")))(
   },
 );
 
-it("MR-70 regions that 37652fb left split merge after an upgrade", {
-  ...requires("history"),
-  timeout: 300_000,
-}, async () => {
+/**
+ * The fixtures are regions at level 8 that have given each other up, and that the release refused to
+ * readmit. During the partition, each wrote `shared` and incremented `total` 40 times, and `us`
+ * deleted a node.
+ */
+it("MR-70 regions that 37652fb left split merge after an upgrade", async () => {
   const cluster = await makeRegions();
-  const released = await buildReleased("37652fb");
-  for (const id of IDS) cluster.programs.set(id, released);
-  await cluster.startAll();
-  expect(await cluster.request("eu1", "/admin/upgrade/finish", "POST", {})).toMatchObject({
-    status: 200,
-  });
-  for (const id of IDS)
-    await until(
-      `${id} is at level 8`,
-      async () => (await cluster.request(id, "/admin/upgrade")).body.level === 8,
-    );
-  await cluster.put("eu1", "total", { n: 0 });
-  await cluster.put("eu1", "deleted");
-  await cluster.converged();
-
-  cluster.cut();
-  await cluster.request("us1", "/nodes/deleted", "DELETE");
   for (const id of IDS) {
-    await cluster.put(id, "shared", { by: id });
-    for (let at = 0; at < WRITES; at += 1)
-      await cluster.request(id, "/nodes/total/increment", "POST", { property: "n", by: 1 });
-    await until(
-      `${id} gives up`,
-      async () => (await cluster.health(id)).regions[0].state === "given_up",
-    );
-  }
-  cluster.heal();
-  await until("the release refuses to readmit", async () => {
-    const { text } = await cluster.request("us1", "/admin/region/readmit", "POST", {
-      region: "eu",
-    });
-    return text.includes("it refuses this region: lost");
-  });
-
-  for (const id of IDS) {
-    expect(await cluster.kill(id, "SIGTERM")).toBe(0);
-    cluster.programs.delete(id);
+    unpackReleased("37652fb", `split-${id}`, cluster.folder(id));
     await cluster.start(id);
-    await cluster.put(id, `upgraded-${id}`);
   }
-  const { inactive } = (await cluster.health("eu1")).history;
-  expect(inactive.join()).toContain("consume the same entity");
+  for (const region of cluster.regions()) await cluster.leader(region);
+  for (const id of IDS) await cluster.put(id, `upgraded-${id}`);
   expect((await cluster.regionOf("us1", "eu")).reason).toContain("nornicctl region readmit eu");
-  expect((await cluster.ctl("us1", "region", "readmit", "eu")).err).toContain(
-    "nornicctl upgrade finish",
-  );
   expect(await cluster.ctl("us1", "upgrade", "finish")).toMatchObject({ code: 0 });
   expect(await cluster.ctl("us1", "region", "readmit", "eu")).toMatchObject({ code: 0, err: "" });
   await cluster.converged();

@@ -5,8 +5,7 @@ import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import type { Transaction } from "../../../pkg/api/sqlite.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { importReleased } from "../../harness/released.js";
+import { releasedJson, unpackReleased } from "../../harness/released-files.js";
 import { runNode } from "../../harness/run-program.js";
 import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
 
@@ -16,20 +15,13 @@ const program = {
   transactions: { add: (tx: Transaction) => void tx.execute("INSERT INTO t VALUES (2)") },
 };
 
-/** Backs up the rows 1, 2 and 3, of which a transaction function writes the second. */
-async function backUp(library: typeof sqlite) {
-  const url = pathToFileURL(scratchDirectory()).href;
-  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
-  const db = await library.openSqlite({ ...program, env });
-  const { index } = await db.execute("INSERT INTO t VALUES (1)");
-  await db.transaction("add");
-  await db.execute("INSERT INTO t VALUES (3)");
-  await db.close();
+function commandsFor(backup: string) {
+  const url = pathToFileURL(backup).href;
   const file = path.join(scratchDirectory(), "restored.db");
   const restore = (...flags: string[]) =>
     runNode([NORNICCTL, "restore", "--from", url, "--sqlite-file", file, ...flags]);
   const verify = () => runNode([NORNICCTL, "backup", "verify", "--from", url]);
-  return { file, restore, verify, first: String(index) };
+  return { file, restore, verify };
 }
 
 function contentOf(file: string): unknown[] {
@@ -42,23 +34,31 @@ function contentOf(file: string): unknown[] {
 }
 
 it("restores a plain SQLite file without the application, and overwrites none", async () => {
-  const { file, restore, verify } = await backUp(sqlite);
+  const backup = scratchDirectory();
+  const env = {
+    NORNICDB_DATA_DIR: scratchDirectory(),
+    NORNICDB_BACKUP_URL: pathToFileURL(backup).href,
+  };
+  const db = await sqlite.openSqlite({ ...program, env });
+  await db.execute("INSERT INTO t VALUES (1)");
+  await db.transaction("add");
+  await db.execute("INSERT INTO t VALUES (3)");
+  await db.close();
+  const { file, restore, verify } = commandsFor(backup);
   expect((await verify()).out).toMatch(/replayed +yes\nvalid +yes/);
   expect(await restore()).toMatchObject({ code: 0, err: "" });
   expect((await restore()).err).toContain(`${file} exists`);
   expect(contentOf(file)).toEqual(["t", 1, 2, 3]);
 });
 
-it(
-  "restores a file from a backup of 0.4.0 only up to a function call",
-  requires("history"),
-  async () => {
-    const released = await importReleased("37652fb", "sqlite");
-    const { file, restore, verify, first } = await backUp(released);
-    expect((await verify()).out).toMatch(/replayed +no: .* transaction function add/);
-    expect((await restore()).err).toContain("calls the transaction function add");
-    expect(readdirSync(path.dirname(file))).toEqual([]);
-    expect(await restore("--position", first)).toMatchObject({ code: 0, err: "" });
-    expect(contentOf(file)).toEqual(["t", 1]);
-  },
-);
+it("restores a file from a backup of 0.4.0 only up to a function call", async () => {
+  // The backup has the writes of the previous test. `index` is that of the first one.
+  const backup = unpackReleased("37652fb", "function-backup", scratchDirectory());
+  const { index } = releasedJson<{ index: number }>("37652fb", "function-backup");
+  const { file, restore, verify } = commandsFor(backup);
+  expect((await verify()).out).toMatch(/replayed +no: .* transaction function add/);
+  expect((await restore()).err).toContain("calls the transaction function add");
+  expect(readdirSync(path.dirname(file))).toEqual([]);
+  expect(await restore("--position", `${index}`)).toMatchObject({ code: 0, err: "" });
+  expect(contentOf(file)).toEqual(["t", 1]);
+});

@@ -3,6 +3,8 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import type { Logger } from "../../../pkg/runtime/index.js";
+import type { LogLine } from "../../harness/embedded-cluster.js";
+import { unpackReleased } from "../../harness/released-files.js";
 import { run } from "../../support/nornicctl.js";
 import { open as openNode, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
 
@@ -90,3 +92,24 @@ it("BK-25 the snapshots of restarts expire early, and every position stays resto
   const copy = await openNode({ dataDir });
   expect(await copy.query("SELECT v FROM t")).toHaveLength(3);
 });
+
+it.for(["its last owner's", "an empty"])(
+  "BK-21 BK-23 continues a backup that 0.5.0 has handed over, on %s disk",
+  async (disk) => {
+    // One instance wrote 0 to `backup`. Its successor, whose data is in `node`, wrote 1 and stopped.
+    const home = unpackReleased("689cf09", "redeployed", scratchDirectory());
+    const env = {
+      ...backedUpIn(path.join(home, "backup")),
+      NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+    };
+    const options = { env, migrations: ["CREATE TABLE t (v)"] };
+    const lines: LogLine[] = [];
+    const dataDir = disk === "an empty" ? scratchDirectory() : path.join(home, "node");
+    const upgraded = await openNode({ ...options, dataDir }, lines);
+    await upgraded.execute("INSERT INTO t VALUES (2)");
+    await upgraded.close();
+    const successor = await openNode({ ...options, dataDir: scratchDirectory() }, lines);
+    expect(await successor.query("SELECT v FROM t")).toEqual([{ v: 0 }, { v: 1 }, { v: 2 }]);
+    expect(lines.map(({ event }) => event)).not.toContain("backup_owner_silent");
+  },
+);

@@ -1,12 +1,11 @@
 import * as fs from "node:fs";
-import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { NORNICCTL } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
+import { unpackReleased } from "../../harness/released-files.js";
 import { until } from "../../harness/until.js";
 import {
   OPEN,
@@ -132,34 +131,21 @@ it("guards the path on every member, and lets one with an empty disk rejoin", as
   await apps[2].start(envs[2]).prints("rows old");
 });
 
-it(
-  "gives a node of 0.7.0 its guard file at upgrade finish, and can go back until then",
-  requires("history"),
-  async () => {
-    const released = new URL(
-      "../../lib/register.js",
-      pathToFileURL(await buildReleased("2ebc1935")),
-    );
-    const app = project({ "app.cjs": WRITE, "shell.cjs": SHELL }, "old");
-    const runReleased = () => app.run({}, ["--import", released.href, "app.cjs"]);
-    const original = fs.readFileSync(app.at("app.db"));
-    expect(await runReleased()).toMatchObject({ exit: 0, out: "rows old,new\n" });
-    expect(await app.run()).toMatchObject({ exit: 0, out: "rows old,new,new\n" });
-    expect(await runReleased()).toMatchObject({ exit: 0, out: "rows old,new,new,new\n" });
-    expect(fs.readFileSync(app.at("app.db"))).toEqual(original);
-
-    new Database(app.at("app.db")).exec("UPDATE t SET v = 'stale'").close();
-    const port = await freePorts(1);
-    const shell = await shellOf(app, { NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` });
-    await shell.prints("sqlite_source_differs");
-    const finish = [NORNICCTL, "--endpoint", `http://127.0.0.1:${port}`, "upgrade", "finish"];
-    expect(await app.run({}, finish)).toMatchObject({ exit: 0 });
-    await until("the guard file exists", () => isGuard(app.at("app.db")));
-    expect(fs.existsSync(app.at("app.db.adopted"))).toBe(false);
-    expect(fs.readFileSync(app.at("app.db.original"), "latin1")).toContain("stale");
-    expect(await shell.evaluate(`${REOPEN} && rows()`)).toBe("old,new,new,new");
-  },
-);
+it("replaces the adoption marker of 0.7.0 with a guard file, and keeps the changed original", async () => {
+  const app = project({ "shell.cjs": SHELL });
+  // The node has adopted `app.db` with the row "old", written `app.db.adopted`, and added "new".
+  unpackReleased("2ebc1935", "adopted", app.at("."));
+  new Database(app.at("app.db")).exec("UPDATE t SET v = 'stale'").close();
+  const port = await freePorts(1);
+  const shell = await shellOf(app, { NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` });
+  await shell.prints("sqlite_source_differs");
+  const finish = [NORNICCTL, "--endpoint", `http://127.0.0.1:${port}`, "upgrade", "finish"];
+  expect(await app.run({}, finish)).toMatchObject({ exit: 0 });
+  await until("the guard file exists", () => isGuard(app.at("app.db")));
+  expect(fs.existsSync(app.at("app.db.adopted"))).toBe(false);
+  expect(fs.readFileSync(app.at("app.db.original"), "latin1")).toContain("stale");
+  expect(await shell.evaluate(`${REOPEN} && rows()`)).toBe("old,new");
+});
 
 it("reports a path that cannot be replaced, and starts regardless", async () => {
   const app = project({

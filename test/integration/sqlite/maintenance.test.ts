@@ -2,12 +2,10 @@ import { statSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { silentLogger } from "../../../pkg/runtime/logger.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { importReleased } from "../../harness/released.js";
+import { unpackReleased } from "../../harness/released-files.js";
 import { until } from "../../harness/until.js";
-import { open, scratchDirectory, type sqlite } from "../../support/sqlite/cluster.js";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { contentOf, SCHEMA } from "../../support/sqlite/workload.js";
 
 const series = (count: number) =>
@@ -43,19 +41,9 @@ it("VACUUM returns space on every replica, also past a reader, and keeps the row
   }
 });
 
-it("reclaims space only at a level that keeps the rowids", requires("history"), async () => {
-  const from = path.join(scratchDirectory(), "app.db");
-  new Database(from)
-    .exec(`CREATE TABLE notes (body); INSERT INTO notes VALUES ('apple'), ('banana'), ('cherry');
-      DELETE FROM notes WHERE body = 'apple'; CREATE VIRTUAL TABLE f USING fts5(body, content=notes);
-      INSERT INTO f (f) VALUES ('rebuild')`)
-    .close();
-  const options = { dataDir: scratchDirectory(), from };
-  const released: typeof sqlite = await importReleased("689cf09", "sqlite");
-  const old = await released.openSqlite({ ...options, env: {}, logger: silentLogger });
-  await old.ready().finally(() => old.close());
-  const db = await open(options);
-  await expect(db.replicator.reclaimSpace()).rejects.toThrow(/rowids of notes\b.*upgrade finish/);
+it("keeps the rowids of 0.5.0's data when it reclaims space after the upgrade", async () => {
+  // `notes` has no key, and the rowids 2 (banana) and 3. `f` is an external FTS5 index on it.
+  const db = await open({ dataDir: unpackReleased("689cf09", "rowid-gaps", scratchDirectory()) });
   await db.replicator.finishUpgrade();
   await db.replicator.reclaimSpace();
   expect(await db.query("SELECT body FROM f('banana')")).toEqual([{ body: "banana" }]);

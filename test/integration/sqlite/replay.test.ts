@@ -1,21 +1,21 @@
-import { cpSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
 import type { RaftReplicator } from "../../../pkg/api/index.js";
 import type { SqliteOptions, Transaction } from "../../../pkg/api/sqlite.js";
 import {
   clusterEnvironments,
+  FAST_RECONNECT,
   type LogLine,
   recordingLogger,
 } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
 import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { importReleased } from "../../harness/released.js";
+import { type Release, releasedJson, unpackReleased } from "../../harness/released-files.js";
 import { until, untilSucceeds } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 
 const CALLS = 20;
 const ACKNOWLEDGED = [{ rows: CALLS, total: 2 * CALLS }];
@@ -42,8 +42,8 @@ async function write(db: TestDatabase): Promise<void> {
   await expect(db.transaction("misordered")).rejects.toThrow("rolled back: ReferenceError");
 }
 
-async function start(options: SqliteOptions, library = sqlite): Promise<TestDatabase> {
-  const db = await library.openSqlite(options);
+async function start(options: SqliteOptions): Promise<TestDatabase> {
+  const db = await sqlite.openSqlite(options);
   onTestFinished(() => db.close().catch(() => {}));
   return db;
 }
@@ -72,15 +72,8 @@ const LATE = {
   },
 };
 
-/** @returns a function that restores the backup into a new directory */
-async function backUp(library = sqlite, level = 8) {
-  const url = pathToFileURL(scratchDirectory()).href;
-  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
-  if (level === 8 && library === sqlite) await createAtLevel8({ ...program(() => 2), env });
-  const db = await start({ ...program(() => 2), env }, library);
-  await write(db);
-  const { index } = await db.execute("SELECT 1");
-  await db.close();
+/** @returns a function that restores the backup up to the entry `index`, into a new directory */
+function restorer(url: string, index: number) {
   return async (...flags: string[]) => {
     const dataDir = scratchDirectory();
     // A digest describes the end of a segment, so none checks this position.
@@ -91,20 +84,30 @@ async function backUp(library = sqlite, level = 8) {
   };
 }
 
+/** The backup has the calls of `write`, with a fee of 2. */
+function level8Backup(writer: Release) {
+  const backup = unpackReleased(writer, "level-8-backup", scratchDirectory());
+  const { index } = releasedJson<{ index: number }>(writer, "level-8-backup");
+  return restorer(pathToFileURL(backup).href, index);
+}
+
 it("a restore needs none of the program's functions", async () => {
-  const restore = await backUp(sqlite, 9);
+  const url = pathToFileURL(scratchDirectory()).href;
+  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
+  const db = await start({ ...program(() => 2), env });
+  await write(db);
+  const { index } = await db.execute("SELECT 1");
+  await db.close();
+  const restore = restorer(url, index);
   for (const other of [program(() => 3), { migrations }])
     expect(await totals(await open({ ...other, ...(await restore()) }))).toEqual(ACKNOWLEDGED);
 });
 
-describe("a restore at format level 8", requires("history"), () => {
-  it.for(["this version", "37652fb"] as const)(
+describe("a restore at format level 8", () => {
+  it.for(["f225e28f", "37652fb"] as const)(
     "of a backup of %s waits for the program's initialization",
-    requires("history"),
     async (writer) => {
-      const restore = await backUp(
-        writer === "37652fb" ? await importReleased(writer, "sqlite") : sqlite,
-      );
+      const restore = level8Backup(writer);
       for (const [name, late] of Object.entries(LATE))
         expect(await totals(await late(await restore())), name).toEqual(ACKNOWLEDGED);
 
@@ -122,7 +125,7 @@ describe("a restore at format level 8", requires("history"), () => {
   );
 
   it("refuses a function that writes other values, unless the operator accepts them", async () => {
-    const restore = await backUp();
+    const restore = level8Backup("f225e28f");
     const restored = await restore();
     await expect(open({ ...program(() => 3), ...restored })).rejects.toThrow("acknowledged");
     expect(await totals(await open({ ...program(() => 2), ...restored }))).toEqual(ACKNOWLEDGED);
@@ -131,83 +134,74 @@ describe("a restore at format level 8", requires("history"), () => {
   });
 });
 
-describe(
-  "a standalone node at format level 8 that has lost its unsynced commits",
-  requires("history"),
-  () => {
-    async function loseCommits(
-      options: SqliteOptions,
-      work: (db: TestDatabase) => Promise<unknown>,
-    ) {
-      const dataDir = scratchDirectory();
-      const saved = scratchDirectory();
-      await createAtLevel8({ ...options, dataDir });
-      cpSync(path.join(dataDir, "sqlite"), saved, { recursive: true });
-      const db = await open({ ...options, dataDir });
-      await work(db);
-      await db.close();
-      cpSync(saved, path.join(dataDir, "sqlite"), { recursive: true });
-      return dataDir;
-    }
+describe("a standalone node at format level 8 that has lost its unsynced commits", () => {
+  /** 0.9.0 has logged the calls and their outcomes, but the database has only the migration. */
+  const unapplied = (name: string) =>
+    unpackReleased("f225e28f", `level-8-${name}`, scratchDirectory());
 
-    it("replays them without the recorded outcomes", async () => {
-      const dataDir = await loseCommits(
-        program(() => 2),
-        write,
-      );
-      rmSync(path.join(dataDir, "replication/outcomes"), { recursive: true });
-      expect(await totals(await LATE.constant({ dataDir }))).toEqual(ACKNOWLEDGED);
-    });
+  it("replays them without the recorded outcomes", async () => {
+    const dataDir = unapplied("calls");
+    rmSync(path.join(dataDir, "replication/outcomes"), { recursive: true });
+    expect(await totals(await LATE.constant({ dataDir }))).toEqual(ACKNOWLEDGED);
+  });
 
-    it("refuses at every start to apply a call that was rejected", async () => {
-      const rejecting = program((tx) => tx.reject("CONFLICT", "closed"));
-      const dataDir = await loseCommits(rejecting, (db) =>
-        expect(db.transaction("add")).rejects.toThrow("closed"),
-      );
-      for (const _ of ["first", "second"])
-        await expect(open({ ...program(() => 2), dataDir })).rejects.toThrow("rejected");
-    });
+  it("refuses at every start to apply a call that was rejected", async () => {
+    const dataDir = unapplied("rejected-call");
+    for (const _ of ["first", "second"])
+      await expect(open({ ...program(() => 2), dataDir })).rejects.toThrow("rejected");
+  });
 
-    it("replays a call that failed at its commit", async () => {
-      const options = {
-        ...program(() => 2),
-        migrations: [
-          "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE t (v REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
-        ],
-      };
-      const dataDir = await loseCommits(options, (db) =>
-        expect(db.transaction("add")).rejects.toThrow("FOREIGN KEY"),
-      );
-      expect(await totals(await open({ ...options, dataDir }))).toEqual([{ rows: 0, total: null }]);
-    });
-  },
-);
+  it("replays a call that failed at its commit", async () => {
+    const options = {
+      ...program(() => 2),
+      migrations: [
+        "CREATE TABLE p (id PRIMARY KEY); CREATE TABLE t (v REFERENCES p DEFERRABLE INITIALLY DEFERRED)",
+      ],
+    };
+    const dataDir = unapplied("failed-commit");
+    expect(await totals(await open({ ...options, dataDir }))).toEqual([{ rows: 0, total: null }]);
+  });
+});
 
 describe.each(["raft", "ha_standby"] as const)(
   "%s: a replica at format level 8 that has missed calls",
-  requires("history"),
   (mode) => {
+    /**
+     * 0.9.0 ran `write` on the leader `a` while the last member was stopped. The Raft member `b` has
+     * the calls in its log, but has not applied them.
+     * @returns the running members, and the environment of the last one
+     */
     async function missCalls() {
-      const settings = mode === "raft" ? {} : { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
-      const environments = await clusterEnvironments(mode, settings);
-      await createAtLevel8(...environments.map((env) => ({ ...program(() => 2), env })));
+      const isRaft = mode === "raft";
+      const home = unpackReleased(
+        "f225e28f",
+        isRaft ? "level-8-raft" : "level-8-pair",
+        scratchDirectory(),
+      );
+      const ids = isRaft ? ["a", "b", "c"] : ["a", "b"];
+      // The stored membership has these addresses.
+      const address = (id: string) => `127.0.0.1:${(isRaft ? 21771 : 21774) + ids.indexOf(id)}`;
+      const environments = ids.map((id) => ({
+        ...nodeEnvironment({ mode, voters: ids, members: ids }, id, path.join(home, id), address),
+        ...(!isRaft && { ...FAST_RECONNECT, NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }),
+      }));
       const nodes = await Promise.all(
-        environments.map((env) => open({ ...program(() => 2), env })),
+        environments.slice(0, -1).map((env) => start({ ...program(() => 2), env })),
       );
-      const leader = await until("a node leads", async () =>
-        nodes.find((db) => db.replicator.isLeader()),
-      );
-      const at = nodes.findIndex((db) => db !== leader);
-      await nodes[at]?.close();
-      await write(leader);
-      return { leader, env: environments[at] };
+      if (isRaft)
+        for (const db of nodes)
+          expect(await untilSucceeds("it serves a read", () => totals(db))).toEqual(ACKNOWLEDGED);
+      return { nodes, env: environments.at(-1) };
     }
 
     it("applies them before a new migration, and can then lead", async () => {
-      const { leader, env } = await missCalls();
+      const { nodes, env } = await missCalls();
       const db = await LATE.constant({ env, migrations: [...migrations, "CREATE TABLE u (v)"] });
       await db.ready();
       expect(await totals(db)).toEqual(ACKNOWLEDGED);
+      const leader = await until("a node leads", async () =>
+        nodes.find((one) => one.replicator.isLeader()),
+      );
       const admin = leader.replicator as RaftReplicator;
       await untilPeersFollow(() => admin.health());
       await admin.transferLeadership({ target: db.replicator.nodeId() });

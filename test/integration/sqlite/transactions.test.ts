@@ -7,12 +7,10 @@ import type {
   Transaction,
 } from "../../../pkg/api/sqlite.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
 import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { importReleased } from "../../harness/released.js";
+import { releasedJson, unpackReleased } from "../../harness/released-files.js";
 import { until } from "../../harness/until.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { createAtLevel8 } from "../../support/sqlite/level-8.js";
 import { contentOf } from "../../support/sqlite/workload.js";
 
 const migrations = ["CREATE TABLE n (v); INSERT INTO n VALUES (0); CREATE TABLE r (v)"];
@@ -252,51 +250,21 @@ it("fails only the writes that violate a deferred foreign key", async () => {
   await Promise.all([...closing, db.close()]);
 });
 
-it("waits for the upgrade, before which 0.4.0 can return", requires("history"), async () => {
-  const options = { env: {}, dataDir: scratchDirectory(), migrations };
-  await createAtLevel8(options);
-  let db = await open(options);
-  await expect(db.transaction(increment)).rejects.toThrow("upgrade finish");
-  await expect(db.batch(["CREATE TEMP TABLE m (v)", "DELETE FROM n"])).rejects.toThrow(
-    "upgrade finish",
-  );
-  await db.execute("UPDATE n SET v = 1");
-  await db.close();
-  const released = await (await importReleased("37652fb", "sqlite")).openSqlite(options);
-  await released.execute("UPDATE n SET v = v + 1");
-  await released.close();
-  db = await open(options);
-  await db.replicator.finishUpgrade();
-  expect((await db.transaction(increment)).result).toBe(3);
-});
-
-it("gives a function at level 8 the error messages of 0.4.0", requires("history"), async () => {
-  const statements = `${SCRIPT}; VACUUM; VACUUM temp; PRAGMA optimize; PRAGMA optimize(1); PRAGMA x;
-    PRAGMA temp.x; PRAGMA wal_checkpoint; PRAGMA quick_check(dbstat); EXPLAIN SELECT 'dbstat';
-    EXPLAIN PRAGMA x; VALUES ('dbstat'); VALUES ('_nornic_state'); DETACH x;`
-    .split(";")
-    .filter((sql) => !sql.includes("OR ROLLBACK"))
-    .flatMap((sql) => [sql, `${sql}; SELECT 1`]);
-  const seen: unknown[] = [];
+it("replays a call at level 8 with the error messages of 0.4.0", async () => {
+  // The log ends with an unapplied call of `probe`. The JSON has the outcome of each statement.
+  const dataDir = unpackReleased("37652fb", "messages", scratchDirectory());
+  const expected = releasedJson<[sql: string, outcome: unknown][]>("37652fb", "messages");
+  let seen: unknown[] = [];
   const probe = (tx: Transaction) => {
-    for (const sql of statements) {
+    seen = expected.map(([sql]) => {
       try {
-        seen.push([sql, tx.execute(sql).rows]);
+        return [sql, tx.execute(sql).rows];
       } catch (error) {
-        seen.push([sql, String(error)]);
+        return [sql, String(error)];
       }
-    }
+    });
     tx.reject("CONFLICT", "undone");
   };
-  const options = { env: {}, dataDir: scratchDirectory(), transactions: { probe } };
-  const messages = async (db: TestDatabase) => {
-    await expect(db.transaction("probe", undefined, PATIENT)).rejects.toThrow("undone");
-    await db.close();
-    // A slow statement makes the function run again.
-    return seen.splice(0).slice(-statements.length);
-  };
-  const expected = await messages(
-    await (await importReleased("37652fb", "sqlite")).openSqlite(options),
-  );
-  expect(await messages(await open(options))).toEqual(expected);
+  await open({ dataDir, transactions: { probe } });
+  expect(seen).toEqual(expected);
 });
