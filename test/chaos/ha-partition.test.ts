@@ -89,7 +89,7 @@ interface Cut {
   readonly needsArbiter?: boolean;
   /** Whether the nodes stay connected, so that one can forward writes to the other. */
   readonly together?: boolean;
-  /** Whether an operator promotes the standby during the partition. */
+  /** Whether an operator tries to promote the standby during the partition. */
   readonly promotes?: boolean;
 }
 
@@ -137,9 +137,9 @@ const CUTS: readonly Cut[] = [
     needsArbiter: true,
   },
   {
-    name: "the nodes do not see each other, and an operator promotes the standby",
+    name: "the nodes do not see each other, and an operator tries to promote the standby",
     apply: (lab, primary, standby) => lab.cut(primary, standby),
-    writers: ({ syncMode }) => (syncMode === "sync" ? "nobody" : "standby"),
+    writers: () => "nobody",
     promotes: true,
   },
 ];
@@ -194,7 +194,7 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
     const writers = cut.writers(pair);
     cut.apply(lab, primary.index, standby.index);
     try {
-      if (cut.promotes === true) await promoted(standby);
+      if (cut.promotes === true) await expectRefusedPromotion(standby);
       await sleep(Math.max(0, CUT_MS - (performance.now() - startMs)));
       const spoke = await settled(
         acknowledgements,
@@ -202,7 +202,9 @@ function partitionTests(pair: (typeof PAIRS)[number]): void {
         expectedOf(writers, primary.id, standby.id),
       );
       for (const node of nodes.nodes.filter(({ id }) => !spoke.includes(id))) {
-        const answers = cut.together === true || (await node.health())?.is_leader === true;
+        const needsNoLease = pair.arbiter === "peer" && node.id === primary.id;
+        const answers =
+          cut.together === true || needsNoLease || (await node.health())?.is_leader === true;
         const leader = answers ? "answered" : "failed";
         if (isCertain) expect(await refusalsOf(node)).toEqual({ write: "refused", leader });
       }
@@ -276,13 +278,10 @@ async function settled(
   }
 }
 
-/**
- * Promotes the standby, which succeeds only after its last lease promise to the primary has
- * expired.
- */
-async function promoted(standby: RaftNode): Promise<void> {
-  const answer = await standby.post("/admin/promote", { others_stopped: true });
-  expect(answer).toMatchObject({ status: 200 });
+/** HA-51: the primary still serves reads. */
+async function expectRefusedPromotion(standby: RaftNode): Promise<void> {
+  const answer = await standby.post("/admin/promote", { force: true });
+  expect(answer).toMatchObject({ status: 409 });
 }
 
 async function refusalsOf(node: RaftNode) {

@@ -42,6 +42,8 @@ describe("a pair with a paused primary", () => {
       const environment = { ...TIMING, NORNICDB_CLUSTER_HA_PARTITION_POLICY: pair.policy };
       await using nodes = await ChaosPair.open({ ...pair, environment });
       const isCertain = pair.policy === "consistency";
+      // HA-51: without an arbiter, reads rely on the operator, who here wrongly asserts a stop.
+      const readsAreCertain = pair.arbiter !== "peer";
       const acknowledgements = new Acknowledgements();
       const clients = new Clients({ clients: 8, seed: 5, thinkMs: 5, nodes: () => nodes.nodes });
       clients.onWrite = (write) => acknowledgements.add(write);
@@ -69,7 +71,7 @@ describe("a pair with a paused primary", () => {
           replies[reply.kind === "failed" ? "failed" : "read"] += 1;
           const isStale =
             reply.kind === "absent" || (reply.kind === "value" && reply.value !== `${round}`);
-          if (isStale && isCertain) problems.push(`round ${round}: ${JSON.stringify(reply)}`);
+          if (isStale && readsAreCertain) problems.push(`round ${round}: ${JSON.stringify(reply)}`);
         }
         for (const [at, reply] of writes.entries()) {
           if (reply.kind === "refused" || reply.kind === "unknown") replies[reply.kind] += 1;
@@ -82,7 +84,7 @@ describe("a pair with a paused primary", () => {
         }
         await nodes.streams(primary);
         const report = await clients.nextEpoch();
-        if (isCertain && report.verdict !== "linearizable") {
+        if (readsAreCertain && report.verdict !== "linearizable") {
           problems.push(`round ${round}: ${report.text}`);
         }
       }

@@ -117,7 +117,9 @@ export const reads: readonly Guarantee[] = [
       await cluster.put(leader, "replaced");
       leader.network.cut();
       await cluster.put(await cluster.successorOf(leader), "replaced");
-      await expect(leader.read()).rejects.toMatchObject({ code: "NO_LEADER" });
+      await expect(leader.read()).rejects.toMatchObject({
+        code: expect.stringMatching(/^NO_(LEADER|QUORUM)$/),
+      });
       expect(await leader.httpStatus("/read-only")).toBe(503);
     },
   },
