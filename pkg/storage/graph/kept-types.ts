@@ -6,9 +6,9 @@
 
 import type { JsonObject, JsonValue } from "../../base/index.js";
 import { canonicalText } from "../canonical.js";
-import { ValueError } from "./error.js";
-import { toJson } from "./json.js";
-import { fromStored, isUnescaped, setOwn } from "./stored.js";
+import { ValueError } from "../values/error.js";
+import { toJson } from "../values/json.js";
+import { fromStored, isUnescaped, setOwn } from "../values/stored.js";
 
 /**
  * @param before - the stored properties
