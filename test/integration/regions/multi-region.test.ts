@@ -4,6 +4,7 @@ import path from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { type Json, RegionsCluster, type RegionsOptions } from "../../harness/regions-cluster.js";
 import { repeatUntil, until } from "../../harness/until.js";
+import { ALL_PROTOCOLS, boltDriver, sqlClient } from "../../harness/users.js";
 
 const TWO = { eu: 1, us: 1 };
 const SILENT_LOOKS = 10;
@@ -72,8 +73,39 @@ async function expectIdle(): Promise<void> {
 }
 
 describe("two regions of one node", () => {
-  beforeAll(() => running());
+  beforeAll(() => running({ environment: ALL_PROTOCOLS }));
   afterAll(ended);
+
+  it("refuses a serializable transaction over Bolt, SQL and HTTP", async () => {
+    const statement = "CREATE (:Refused)";
+    const driver = await boltDriver(regions.node("eu1"), "ann", "");
+    const { client } = await sqlClient(regions.node("eu1"), "ann", "");
+    const options = { metadata: { serializable: true } };
+    const refused = { retryable: false, message: expect.stringContaining("Active-active") };
+    await expect(driver.session().run(statement, {}, options)).rejects.toMatchObject(refused);
+    await expect(
+      driver.session().executeWrite((transaction) => transaction.run(statement), options),
+    ).rejects.toMatchObject(refused);
+    for (const route of ["/query", "/db/neo4j/query/v2", "/db/neo4j/query/v2/tx"])
+      for (const asked of [options.metadata, { txMetadata: options.metadata }]) {
+        const { status, text } = await regions.request("eu1", route, "POST", {
+          statement,
+          ...asked,
+        });
+        expect([status, text]).toEqual([400, expect.stringContaining("serializable")]);
+      }
+    for (const before of [
+      "BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT s",
+      "ROLLBACK TO s",
+      "ROLLBACK; SET default_transaction_isolation = serializable",
+    ]) {
+      await client.query(before);
+      await expect(client.query("SELECT id FROM nodes")).rejects.toMatchObject({ code: "0A000" });
+    }
+    await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ");
+    const { rows } = await client.query("SELECT id FROM nodes WHERE 'Refused' = ANY (labels)");
+    expect(rows).toEqual([]);
+  });
 
   it("MR-30, MR-36 replicates writes between regions, and then goes idle (FC-113, FC-117)", async () => {
     await put("eu1", "x", { v: 1 });

@@ -66,6 +66,8 @@ export function parseStatementRequest(
     throw invalid("bookmarks", "must be a list of bookmarks");
   if (seconds !== null && !(typeof seconds === "number" && seconds > 0 && seconds < 1e6))
     throw invalid("maxExecutionTime", "must be a number of seconds");
+  if (given.serializable || Object(given.txMetadata).serializable)
+    throw invalid("serializable", "is not available over HTTP; nothing was run. Use Bolt");
   // Clients of Neo4j's HTTP API send the access mode as a header.
   const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
   const values =

@@ -8,7 +8,7 @@ import type { InlineRunner } from "./inline/inline-runner.js";
 import { KnownHistory } from "./known-history.js";
 import type { RowFormat, StatementText, TransactionStart } from "./protocol.js";
 import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
-import { terminated } from "./refusals.js";
+import { notSerializable, terminated } from "./refusals.js";
 import { RelationshipLoad } from "./relationship-load.js";
 import { StatementContexts } from "./statement-contexts.js";
 import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.js";
@@ -46,7 +46,7 @@ export class Queries {
   /** `options.signal` ends the transaction, too. */
   async begin(requested: TransactionOptions = {}): Promise<QueryTransaction> {
     const options = this.#withCallTime(requested);
-    this.#admit();
+    this.#admit(options);
     try {
       const position = this.#defersBarrier(options) ? undefined : await this.#barrier(options);
       return this.#begin(options, false, position, this.#inlineFor(options));
@@ -70,7 +70,7 @@ export class Queries {
     const inline = this.#inlineFor(options);
     const given = { text, parameters, format };
     let transaction: OpenTransaction;
-    this.#admit();
+    this.#admit(options);
     try {
       const position = await this.#barrier(options);
       const candidate = inline?.candidates.get(text);
@@ -94,7 +94,8 @@ export class Queries {
   }
 
   /** The caller must decrement `#opening`. */
-  #admit(): void {
+  #admit({ serializable }: TransactionOptions): void {
+    if (serializable && this.#parts.isMultiRegion) throw notSerializable();
     const open = this.#open.size + this.#opening;
     if (open >= QUERY_LIMITS.transactionsMax) {
       const message = `${open} transactions are open, which is the limit`;

@@ -32,6 +32,12 @@ export function violationBehind(conflict: Error | undefined): ReplicationError |
     : undefined;
 }
 
+export function notSerializable(): QueryError {
+  const message =
+    "Active-active regions commit independently, so no transaction is serializable there; nothing was run. Omit the option serializable, or use a primary region";
+  return new QueryError("Neo.ClientError.Statement.ArgumentError", message);
+}
+
 export function terminated(): QueryError {
   return new QueryError(TERMINATED, "The transaction was terminated before its commit");
 }

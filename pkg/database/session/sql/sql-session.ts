@@ -273,6 +273,8 @@ export class SqlSession {
   }
 
   #run(statement: SqlStatement, settings: StatementSettings): StatementRun {
+    // Checked for each statement, because ROLLBACK TO continues a transaction after an error.
+    if (this.#block?.fixed?.isSerializable && !this.#deps.hasTables) throw notSerializable();
     return new StatementRun(this.#context, this.#block, statement, settings);
   }
 
@@ -329,6 +331,13 @@ export class SqlSession {
 function snapshotExpired(): SqlError {
   const message = `the transaction was idle for ${SQL_LIMITS.idleViewMs / 1000} s, and its snapshot was closed`;
   return new SqlError("25P03", message, { hint: "roll back and begin again" });
+}
+
+function notSerializable(): SqlError {
+  return new SqlError("0A000", "SERIALIZABLE: not supported in active-active regions", {
+    detail: "Regions commit independently, so their transactions have no common serial order.",
+    hint: "use REPEATABLE READ, or a primary region",
+  });
 }
 
 function tablesUnsupported(): SqlError {
