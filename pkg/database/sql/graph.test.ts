@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { openAuthenticated } from "../../../test/support/sql/bare-connection.js";
 import { corruptRows } from "../../../test/support/sql/corrupt-rows.js";
 import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
@@ -92,6 +92,94 @@ describe("views", () => {
     expect(() => room.show("select name from person")).toThrow(/is corrupt/);
     expect(() => room.show("select count(*) from nodes")).toThrow(/is corrupt/);
     expect(room.show("select name from person where _id = '1'")).toBe("Ann");
+  });
+});
+
+describe("every property of a label", () => {
+  const COUNT = 3_000;
+  const names = (text: string) => room.columns(text).map(({ name }) => name);
+  const columns = () => names("select * from patient");
+
+  beforeEach(async () => {
+    for (let first = 0; first < COUNT; first += 500)
+      await room.write(
+        ...Array.from({ length: 500 }, (_, at) => node(`p${first + at}`, ["Patient"], { n: 1 })),
+      );
+    await room.write(node("z", ["Patient"], { n: 2, allergy: "nuts" }));
+  });
+
+  it.each([
+    ["select * from patient where n = 2", "z|nuts|2"],
+    ["select p.* from patient p join city c on n = 2", "z|nuts|2"],
+    ["select j.* from (patient join (select 2 as n) s using (n)) j", "2|z|nuts"],
+    ["select to_json(p) from patient p where n = 2", '{"_id":"z","allergy":"nuts","n":2}'],
+    ["select b from patient p (a, b) where a = 'z'", "nuts"],
+    ["select count(*) from patient natural join (select 'nuts' as allergy) s", "1"],
+    ["select * from patient intersect select 'z', 'nuts', 2", "z|nuts|2"],
+    ["create view v as select * from patient; select * from v where n = 2", "z|nuts|2"],
+    [
+      `create table t (a text, b text, c text); insert into t select * from patient;
+       select * from t where a = 'z'`,
+      "z|nuts|2",
+    ],
+    [
+      "select column_name from information_schema.columns where table_name = 'Patient'",
+      "_id\nallergy\nn",
+    ],
+    ["select count(*) from pg_attribute where attrelid = 'patient'::regclass", "3"],
+    ["select relnatts from pg_class where relname = 'Patient'", "3"],
+  ])("SQ-23 is in %s", (text, rows) => {
+    expect(room.show(text)).toBe(rows);
+  });
+
+  it("SQ-23 is in COPY", () => {
+    expect(names('copy "Patient" to stdout')).toEqual(["_id", "allergy", "n"]);
+  });
+
+  it("SQ-23 is found after each write, without another scan", async () => {
+    expect(columns()).toEqual(["_id", "allergy", "n"]);
+    const scan = vi.spyOn(SqlReader.prototype, "outlines");
+    onTestFinished(() => scan.mockRestore());
+    await room.write(node("p7", ["Patient"], { n: "a mistake", $$ward: 4 }));
+    await room.write(node("p7", ["Patient"], { n: 1, $$ward: 4 }), node("w", ["Ward"], { x: 1 }));
+    expect(room.show("select * from patient where _id = 'p7'")).toBe("p7|4|NULL|1");
+    expect(room.show("select sum(n) from patient")).toBe(`${COUNT + 2}`);
+    expect(scan).not.toHaveBeenCalled();
+    expect(room.show("select relname from pg_class where relname = 'Ward'")).toBe("Ward");
+  });
+
+  it("SQ-23 is found after a write that is too large to follow", async () => {
+    columns();
+    const text = "x".repeat(500_000);
+    await room.write(...[1, 2, 3, 4, 5].map((at) => node(`p${at}`, ["Patient"], { text })));
+    expect(columns()).toEqual(["_id", "allergy", "n", "text"]);
+  });
+
+  it("SQ-23 is found in a snapshot that is older than the scan", async () => {
+    const { send, received, connection } = await openAuthenticated(room);
+    await send("begin isolation level repeatable read", "select 1");
+    await room.write(node("z", ["Patient"], { n: 2 }));
+    expect(columns()).toEqual(["_id", "n"]);
+    await send("select * from patient where n = 2", "commit");
+    connection.close();
+    expect(`${received.findLast(({ type }) => type === "D")?.content}`).toContain("nuts");
+  });
+
+  it("is not searched for a statement that names its columns", () => {
+    const scan = vi.spyOn(SqlReader.prototype, "outlines");
+    onTestFinished(() => scan.mockRestore());
+    room.show("select n, (select count(*) from patient) from patient limit 1");
+    room.show("select relname from pg_class");
+    expect(scan).not.toHaveBeenCalled();
+  });
+
+  it("SQ-23 fails * while there are more than a view can have", async () => {
+    const many = Object.fromEntries(Array.from({ length: 1_700 }, (_, at) => [`k${at}`, at]));
+    await room.write(node("y", ["Patient"], many));
+    expect(columns).toThrow("more properties than * can return");
+    expect(room.show("select k999 from patient where _id = 'y'")).toBe("999");
+    await room.write(node("y", ["Patient"], {}));
+    expect(columns()).toEqual(["_id", "allergy", "n"]);
   });
 });
 

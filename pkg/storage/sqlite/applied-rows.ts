@@ -171,17 +171,29 @@ export function readChanges<E = Effect>(
   charsMax?: number,
 ): Change<E>[] {
   checkLimit(limit);
-  const read = connection.transaction(() => {
-    const state = readState(connection);
-    const index = checkAfter(after, state, rememberedRequestsMax);
-    const rows = connection
-      .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index`)
-      .iterate(index);
-    const retained = { floor: index, lastRow: state?.lastRow };
-    const verified = verifyRows(rows as IterableIterator<StoredRow>, retained);
-    return toChanges<E>(verified, index, limit, state, charsMax);
-  });
-  return guardRead(read);
+  return guardRead(
+    connection.transaction(() =>
+      changesInSnapshot<E>(connection, rememberedRequestsMax, after, limit, charsMax),
+    ),
+  );
+}
+
+/** `readChanges` for a caller that holds the read transaction. */
+export function changesInSnapshot<E = Effect>(
+  connection: Connection,
+  rememberedRequestsMax: number,
+  after: LogIndex | Position,
+  limit: number,
+  charsMax?: number,
+): Change<E>[] {
+  const state = readState(connection);
+  const index = checkAfter(after, state, rememberedRequestsMax);
+  const rows = connection
+    .prepare(`SELECT ${COLUMNS} FROM applied WHERE last_index > ? ORDER BY last_index`)
+    .iterate(index);
+  const retained = { floor: index, lastRow: state?.lastRow };
+  const verified = verifyRows(rows as IterableIterator<StoredRow>, retained);
+  return toChanges<E>(verified, index, limit, state, charsMax);
 }
 
 /**

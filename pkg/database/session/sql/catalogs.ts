@@ -41,6 +41,7 @@ export class Catalogs {
 
   forget(): void {
     this.#known.clear();
+    this.columns.forgetPositions();
   }
 
   of(reader: SqlReader): KnownCatalog {

@@ -6,11 +6,14 @@ import {
   LabelSchema,
   type PropertyTypes,
   propertyTypesOf,
+  SqlError,
   type UnknownColumn,
 } from "../../sql/index.js";
+import type { ColumnDemand } from "./column-demand.js";
+import { type SurveyedGraph, survey } from "./label-survey.js";
 import { SQL_LIMITS } from "./limits.js";
 
-type GraphSamples = Pick<SqlReader, "source" | "sample">;
+type GraphSamples = Pick<SqlReader, "sample"> & SurveyedGraph;
 
 const LARGE_NODE_CHARS = 1024 * 1024;
 /** Reading, verifying and parsing a node leaves this many copies as garbage. */
@@ -23,7 +26,7 @@ function toTypes(properties: string): string {
 
 /**
  * The columns of each label, inferred from a sample of its nodes. Other properties are added when a
- * statement names or encounters them.
+ * statement names them, or depends on all of them.
  */
 export class ColumnsOfGraph {
   readonly #clock: Clock;
@@ -69,8 +72,50 @@ export class ColumnsOfGraph {
         isFound ||= own.length > 0;
       }
     }
-    if (isFound) this.generation += 1;
     return isFound;
+  }
+
+  /**
+   * Finds all labels and properties of the reader's snapshot that a statement depends on.
+   * @throws SqlError `54011` if it needs more columns than a view can have
+   */
+  complete(reader: GraphSamples, { expanded, listsLabels, listsColumns }: ColumnDemand): void {
+    if (listsLabels) {
+      const labels = reader.source.labels();
+      if (labels.length !== this.#shapes.size || !labels.every((one) => this.#shapes.has(one)))
+        this.look(reader);
+    }
+    const labels = listsColumns ? [...this.#shapes.keys()] : [...expanded];
+    const shapes = labels.flatMap((label) => this.#shapes.get(label) ?? []);
+    survey(
+      reader,
+      shapes.filter(({ isTruncated }) => !isTruncated),
+    );
+    for (const label of expanded)
+      if (this.#shapes.get(label)?.isTruncated) this.#renew(reader, label);
+  }
+
+  /** Drops the columns of properties that no node has any more. */
+  #renew(reader: GraphSamples, label: string): void {
+    const shape = this.#newShape(label);
+    survey(reader, [shape]);
+    if (shape.isTruncated)
+      throw new SqlError("54011", `the label ${label} has more properties than * can return`, {
+        hint: "name the columns, or read nodes.properties",
+      });
+    this.#shapes.set(label, shape);
+    this.generation += 1;
+  }
+
+  #newShape(label: string): LabelSchema {
+    return new LabelSchema(label, () => {
+      this.generation += 1;
+    });
+  }
+
+  /** Log positions start again in a restored store. */
+  forgetPositions(): void {
+    for (const shape of this.#shapes.values()) shape.complete = undefined;
   }
 
   /** Samples the graph for new labels and properties. */
@@ -81,15 +126,14 @@ export class ColumnsOfGraph {
     let hasChanged = false;
     for (const label of reader.source.labels()) {
       const known = before.get(label);
-      const shape = known ?? new LabelSchema(label);
-      const columns = JSON.stringify(shape.properties);
+      const shape = known ?? this.#newShape(label);
       const { nodesSampled, nodesSampledAgain } = SQL_LIMITS;
       const max = known === undefined ? nodesSampled : nodesSampledAgain;
       const nodes = reader.sample({ label, after: shape.lastSampledId }, max, toTypes);
       for (const { properties } of nodes) shape.addSample(JSON.parse(properties));
       // Each time others, so that in the end all of them were looked at.
       shape.lastSampledId = nodes.length < max ? "" : (nodes.at(-1)?.id ?? "");
-      hasChanged ||= known === undefined || columns !== JSON.stringify(shape.properties);
+      hasChanged ||= known === undefined;
       shapes.set(label, shape);
     }
     hasChanged ||= this.#shapes !== before;

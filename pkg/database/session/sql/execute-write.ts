@@ -89,6 +89,7 @@ function run({ view, plans, newName }: WriteContext, request: WriteRequest): Out
     view.context.notify(command.channel, command.payload);
     return { changes: NO_CHANGES, tag: "NOTIFY" };
   }
+  if (command.kind === "create-view") plans.completeColumns(view, command);
   if (!isDml(command) && command.kind !== "call")
     return { ...runDefining(view, command as DdlCommand, newName), isDdl: true };
   const plan = plans.planOf(view, statement) as Plan;

@@ -20,6 +20,7 @@ import {
 } from "../../sql/index.js";
 import { isBoundedPlan } from "./bounded-plans.js";
 import type { Catalogs } from "./catalogs.js";
+import { ColumnDemand } from "./column-demand.js";
 import { ExecutionInterrupted } from "./errors.js";
 import { SQL_LIMITS } from "./limits.js";
 import type { SqlArguments, SqlColumn, SqlStatement } from "./protocol.js";
@@ -34,6 +35,7 @@ export interface Plan {
   readonly columns: readonly SqlColumn[] | null;
   /** The lock keys of the tables that it reads. */
   readonly tablesRead: readonly string[];
+  readonly demand: ColumnDemand;
 }
 
 interface Parsed {
@@ -78,29 +80,56 @@ export class PlanCache {
 
   /** @returns undefined for a statement that is neither a query nor DML */
   planOf(view: View, statement: SqlStatement): Plan | undefined {
-    const { catalog: relations, stamp } = view.look();
+    const { catalog, stamp } = view.look();
     const key = `${stamp} ${statement.place} ${statement.types.join()} ${statement.text}`;
     const known = this.#plans.get(key);
-    if (known !== undefined) return known;
+    if (known !== undefined)
+      return this.#completes(view, known.demand) ? this.planOf(view, statement) : known;
     const command = this.commandOf(statement);
+    const demand = new ColumnDemand();
+    let plan: Plan;
     try {
+      const relations = demand.observing(catalog, statement.text);
       const context = { relations, text: view.context, types: statement.types.map(toType) };
       const prepared = isDml(command)
         ? prepareDml(command, context)
         : prepareQuery(command, context);
       if (prepared === undefined) return undefined;
       const columns = prepared.columns?.map(toColumn) ?? null;
-      const plan = { command, prepared, columns, tablesRead: prepared.tablesRead.map(tableKey) };
+      const tablesRead = prepared.tablesRead.map(tableKey);
+      plan = { command, prepared, columns, tablesRead, demand };
       if (this.#isInline && !isBoundedPlan(plan.command, plan.prepared))
         throw new ExecutionInterrupted({ kind: "worker" });
       this.#plans.set(key, plan);
-      return plan;
     } catch (error) {
       // The name may be that of a graph label, and a worker's error can mention it.
       if (this.#isInline) throw new ExecutionInterrupted({ kind: "worker" });
-      if (!this.#findInGraph(error, view)) throw error;
+      if (!this.#completes(view, demand) && !this.#findInGraph(error, view)) throw error;
       return this.planOf(view, statement);
     }
+    return this.#completes(view, demand) ? this.planOf(view, statement) : plan;
+  }
+
+  /** A view keeps the columns that `*` stands for when it is created. */
+  completeColumns(view: View, { select }: Extract<Command, { kind: "create-view" }>): void {
+    const demand = new ColumnDemand();
+    const relations = demand.observing(view.look().catalog, "");
+    try {
+      prepareQuery({ kind: "select", select }, { relations, text: view.context, types: [] });
+    } catch (error) {
+      // CREATE VIEW reports the error, if it remains.
+      if (!(error instanceof SqlError)) throw error;
+    }
+    this.#completes(view, demand);
+  }
+
+  /** @returns whether that has changed the catalog, so that the plan is outdated */
+  #completes(view: View, demand: ColumnDemand): boolean {
+    if (demand.isEmpty || this.#isInline) return false;
+    const { columns } = this.#catalogs;
+    const { generation } = columns;
+    columns.complete(view.reader, demand);
+    return columns.generation !== generation;
   }
 
   /** Row versions start again in a restored store, so catalog stamps could repeat. */

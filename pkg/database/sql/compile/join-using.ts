@@ -3,7 +3,7 @@ import type { Name, Source } from "../parser/ast.js";
 import { withKeyEquality } from "./adjacency.js";
 import { type CastContext, cast } from "./casts.js";
 import { compare } from "./operators.js";
-import { type Field, isSpelled, shownFields, type Table } from "./scope.js";
+import { expand, type Field, isSpelled, shownFields, type Table } from "./scope.js";
 import { call, type Sql } from "./tree.js";
 import { unified } from "./unify.js";
 import { unpropagated } from "./watch.js";
@@ -18,6 +18,7 @@ export function joinUsing(
   context: CastContext,
 ): { readonly tables: readonly Table[]; readonly conditions: readonly Sql[] } {
   const { using, position } = join;
+  if (using === "natural") expand([...left, ...right]);
   const [ours, theirs] = [shownFields(left), shownFields(right)];
   const names: readonly Name[] =
     using === "natural"

@@ -43,6 +43,10 @@ export interface Relation extends RelationName {
   };
   /** Set for `nodes`, `edges` and the view of a label. */
   readonly isGraph?: boolean;
+  /** Set for the view of a label. */
+  readonly label?: string;
+  /** Called if the statement uses columns without naming them, as `*` does. */
+  readonly onExpand?: () => void;
   /** The transaction has rows of its own in it. */
   readonly isChanged?: boolean;
 }

@@ -60,6 +60,8 @@ export interface Table {
     readonly indexed?: IndexedColumns | undefined;
     readonly rowKey?: string | undefined;
   };
+  /** See `Relation`. */
+  readonly onExpand?: (() => void) | undefined;
   /** Places of the columns of its primary key, from 0. */
   readonly primary?: readonly number[] | undefined;
   /** For a function that returns one column. Its name stands for that value, not for a row. */
@@ -184,6 +186,7 @@ export class Scope {
       if (this.outer === undefined) throw noTable(name.text, position);
       return this.outer.all(of, position);
     }
+    expand(table === undefined ? this.tables : [table]);
     const fields = table?.fields.filter(isNamed).filter(isListed) ?? shownFields(this.tables);
     for (const field of fields) this.#use(field, position);
     return fields;
@@ -247,6 +250,11 @@ export const SYSTEM_COLUMNS: ReadonlySet<string> = new Set([
 /** The columns that `*` stands for. */
 export const shownFields = (tables: readonly Table[]): readonly Field[] =>
   tables.flatMap(({ fields }) => fields.filter(isShown).filter(isListed));
+
+/** Reports that the statement uses the columns of the tables without naming them. */
+export function expand(tables: readonly Pick<Table, "onExpand">[]): void {
+  for (const { onExpand } of tables) onExpand?.();
+}
 
 export function namesAny(root: Sql, tables: readonly Table[]): boolean {
   const aliases = tables.map(({ anchor }) => tableOfColumn(anchor));

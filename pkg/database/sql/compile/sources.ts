@@ -12,6 +12,7 @@ import { joinUsing } from "./join-using.js";
 import { meteredGroup, meteredInput } from "./metering.js";
 import type { Relation, Relations } from "./relations.js";
 import {
+  expand,
   type Field,
   type Filter,
   isNamed,
@@ -181,7 +182,8 @@ function compileTable(
   }
   const relation = parts.relations.find(source.path, source.position);
   parts.recorder.read(relation);
-  const { oid } = relation;
+  const { oid, onExpand } = relation;
+  if (source.alias?.columns.length) onExpand?.();
   const columns = relation.columns.map(
     (one, at): Column => (oid ? { ...STABLE_SHAPE, ...one, origin: [oid, at + 1] } : one),
   );
@@ -205,6 +207,7 @@ function compileTable(
     ...own,
     fields,
     stored,
+    onExpand,
     primary: relation.table && primaryKeyOf(relation.table)?.columns,
   };
   const filters = new Map([
@@ -469,10 +472,12 @@ function onConditions(
 
 function aliased(tables: readonly Table[], alias: Alias, position: number): Table {
   const shown = shownFields(tables);
+  if (alias.columns.length > 0) expand(tables);
   const { fields } = tableOf(alias, "", shown, "", position);
   return {
     name: alias.name,
     fields: shown.map((field, at) => ({ ...field, name: (fields[at] as Field).name })),
     anchor: (tables[0] as Table).anchor,
+    onExpand: () => expand(tables),
   };
 }

@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { JsonObject, JsonValue, Position } from "../../../base/index.js";
 import type { SqlType } from "../types/types.js";
 import { typeOfStored, widerType } from "./property-types.js";
 
@@ -15,16 +15,30 @@ export function propertyTypesOf(properties: JsonObject): PropertyTypes {
   ]);
 }
 
-/** The properties and types that a sample of a label's nodes has. */
+const nameOf = (key: string): string => (key.startsWith("$$") ? key.slice(1) : key);
+
+/** The properties and types that were found in a label's nodes. */
 export class LabelSchema {
   /**
    * The id of the last sampled node, after which sampling resumes; empty to start at the first
    * node.
    */
   lastSampledId = "";
+  /** No property is missing for the snapshots in this range of the log. */
+  complete: { readonly from: number; readonly to: Position } | undefined;
+  /** A property was left out, because a view cannot have so many columns. */
+  isTruncated = false;
   readonly #types = new Map<string, SqlType | undefined>();
 
-  constructor(readonly label: string) {}
+  readonly #onChange: () => void;
+
+  /** @param onChange - called when a property is added or its type is widened */
+  constructor(
+    readonly label: string,
+    onChange: () => void,
+  ) {
+    this.#onChange = onChange;
+  }
 
   /**
    * Adds one node to the sample, widening the property types as needed.
@@ -32,14 +46,34 @@ export class LabelSchema {
    */
   addSample(types: PropertyTypes, isNamed = false): void {
     for (const [key, type] of types) {
-      const name = key.startsWith("$$") ? key.slice(1) : key;
+      const name = nameOf(key);
       if (isNamed || this.#types.size < SAMPLED_PROPERTIES_MAX || this.has(name))
         this.widen(name, type ?? undefined);
+      else this.isTruncated = true;
     }
   }
 
+  /** Whether `addSample` would change nothing. */
+  covers(types: PropertyTypes): boolean {
+    return types.every(([key, type]) => {
+      const known = this.#types.get(nameOf(key));
+      return known === undefined
+        ? type === null && this.has(nameOf(key))
+        : widerType(known, type ?? undefined) === known;
+    });
+  }
+
+  isCompleteAt(index: number): boolean {
+    const { complete } = this;
+    return complete !== undefined && complete.from <= index && index <= complete.to.index;
+  }
+
   widen(property: string, type: SqlType | undefined): void {
-    this.#types.set(property, widerType(this.#types.get(property), type));
+    const known = this.#types.get(property);
+    const wider = widerType(known, type);
+    if (wider === known && this.has(property)) return;
+    this.#types.set(property, wider);
+    this.#onChange();
   }
 
   has(property: string): boolean {

@@ -114,6 +114,7 @@ function labelView(
     sql`${verbatim(select)} WHERE n.id IN (${ids}) AND ${verbatim(VALID_NODE)}`;
   return {
     name,
+    label,
     indexed: indexes.size === 0 ? undefined : { indexes, rowsOf },
     columns: [
       { name: ID_COLUMN, type: "text" },

@@ -103,6 +103,13 @@ export function propertiesText(stored: StoredProperties): string {
   return text;
 }
 
+/** The JSON of a `properties` column with one number in place of each packed run of floats. */
+export function propertiesOutline(stored: StoredProperties): string {
+  if (!(stored instanceof Uint8Array) || !isPacked(stored)) return propertiesText(stored);
+  const segments = segmentsOf(Buffer.from(stored.buffer, stored.byteOffset, stored.length)) ?? [];
+  return segments.map(({ text, floats }) => (floats.length > 0 ? `${text}0.5` : text)).join("");
+}
+
 /** Defines the SQL function that `propertiesSql` calls. */
 export function definePropertiesText(connection: Database.Database): void {
   connection.function("properties_text", { deterministic: true }, propertiesText as never);

@@ -1,13 +1,21 @@
 import type { Position } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import type { Change } from "../../graph/graph.js";
 import { type NodeRecord, nodeHash, verifyEdge, verifyNode } from "../../graph/records.js";
 import type { GraphSource } from "../../graph-source.js";
 import { corruptionError, guardRead } from "../../integrity/corruption.js";
+import { STORAGE_LIMITS } from "../../limits.js";
 import { rowHash } from "../../tables/row.js";
+import { changesInSnapshot } from "../applied-rows.js";
 import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
 import type { ConnectionMemory } from "../connection-memory.js";
 import { SqliteSource } from "../graph/sqlite-source.js";
-import { PROPERTIES, propertiesSql } from "../graph/stored-properties.js";
+import {
+  PROPERTIES,
+  propertiesOutline,
+  propertiesSql,
+  type StoredProperties,
+} from "../graph/stored-properties.js";
 import { labelKey } from "../graph/tokens.js";
 import { PreparedStatements } from "./prepared-statements.js";
 import { RowOverlay } from "./row-overlay.js";
@@ -60,6 +68,7 @@ export interface SqlRows {
 
 /** `temp_store` value that lets large sorts spill to disk. */
 const TEMPORARY_FILES = 1;
+const CHANGE_CHARS_MAX = 2 * 1024 * 1024;
 
 /**
  * Runs read-only SQL on a file that another thread writes. The connection is read-only, so SQLite
@@ -105,6 +114,11 @@ export class SqlReader {
     if (position !== undefined) return position;
     this.end();
     throw new ReplicationError("LAGGING", "the storage is not ready yet", { retryAfterMs: 100 });
+  }
+
+  /** The log position of the open snapshot. */
+  get position(): Position {
+    return this.#source.state?.position as Position;
   }
 
   /** Whether any cursor is open. */
@@ -181,6 +195,41 @@ export class SqlReader {
           nodes.push({ id: row.id, properties: reduce(row.properties) });
       return nodes;
     });
+  }
+
+  /**
+   * The id and the properties of each node with a label that has changed after a log index. They
+   * show only names and types: they are not verified, and long lists of floats are shortened.
+   */
+  *outlines(label: string, version: number): Iterable<readonly [id: string, properties: string]> {
+    const rows = this.query(
+      `SELECT l.node_id, n.properties FROM node_labels l CROSS JOIN nodes n ON n.key = l.node
+       WHERE l.label = ${labelKey("@label")} AND (l.node % 16 > 0 OR _watch(l.node))
+         AND n.version > @version ORDER BY l.node`,
+      { label, version },
+    );
+    try {
+      for (let row = rows.next(); row !== undefined; row = rows.next())
+        yield [row[0] as string, propertiesOutline(row[1] as StoredProperties)];
+    } finally {
+      rows.close();
+    }
+  }
+
+  /**
+   * The next page of the change stream, which ends with this snapshot.
+   * @returns undefined if it is no longer retained, corrupt or too large
+   */
+  changesAfter(after: Position): readonly Change[] | undefined {
+    const { rememberedRequestsMax: window, pageMax } = STORAGE_LIMITS;
+    try {
+      return guardRead(() =>
+        changesInSnapshot(this.#connection, window, after, pageMax, CHANGE_CHARS_MAX),
+      );
+    } catch (error) {
+      if (error instanceof ReplicationError) return undefined;
+      throw error;
+    }
   }
 
   close(): void {
