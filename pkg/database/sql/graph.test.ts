@@ -62,6 +62,15 @@ describe("views", () => {
     );
   });
 
+  it("times are rounded to microseconds, as PostgreSQL rounds their text", async () => {
+    const [at, took] = [
+      { $localdatetime: "2024-01-02T03:04:05.1234567" },
+      { $duration: "PT0.9999999S" },
+    ];
+    await room.write(node("4", ["Event"], { at, took }));
+    expect(room.show("select at, took from event")).toBe("2024-01-02 03:04:05.123457|00:00:01");
+  });
+
   it("a column with values of several types shows all of them", async () => {
     expect(room.show("select age from person order by _id")).toBe("40\n31");
     await room.write(node("4", ["Person"], { age: "old", name: "Cid" }));

@@ -155,18 +155,21 @@ describe("compared with PostgreSQL", { ...requires("postgres"), timeout: 60_000 
       await expectSame(`select $1::${type}`, [Buffer.of(97, 0)]);
   });
 
-  it("a table rejects a string of the graph with NUL", async () => {
+  it("a string of the graph with NUL can be read only as JSON", async () => {
     const [client] = clients as [pg.Client];
     const query = { statement: "CREATE (:Z {s: $s, list: [$s]})", parameters: { s: "a\0b" } };
     await httpRequest(`${node.url}/query`, "POST", query, basic("postgres", PASSWORD));
-    await client.query("create table z(s text, list text[])");
-    for (const column of ["s", "list"])
-      await expect(
-        client.query(`insert into z(${column}) select ${column} from "Z"`),
-      ).rejects.toMatchObject({ code: "22021", column });
-    const { rows } = await client.query(`insert into z
-      select regexp_replace(s, '\\x00', '', 'g'), array['\\u0000'] from "Z" returning *`);
-    expect(rows).toEqual([{ s: "ab", list: ["\\u0000"] }]);
+    for (const value of ["length(s)", "list"])
+      await expect(client.query(`select ${value} from "Z"`)).rejects.toMatchObject({
+        code: "0A000",
+      });
+    const from = "from nodes where 'Z' = any (labels)";
+    for (const value of ["properties ->> 's'", "jsonb_array_elements_text(properties -> 'list')"])
+      await expect(client.query(`select ${value} ${from}`)).rejects.toMatchObject({
+        code: "22P05",
+      });
+    const { rows } = await client.query(`select properties -> 's' as s ${from}`);
+    expect(rows).toEqual([{ s: "a\0b" }]);
   });
 
   it("sizes cover the stored rows, and add up", async () => {

@@ -234,6 +234,7 @@ export class Catalog implements Relations, Naming {
       const pseudo = pseudoTypeOfOid(oid);
       if (pseudo !== undefined) return pseudo.displayName;
       const known = typeOfOid(oid);
+      if (known === "unknown") return known;
       return known === undefined ? String(oid) : typeInfo(known).displayName;
     }
     if (type === "regnamespace")

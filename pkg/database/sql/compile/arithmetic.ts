@@ -52,7 +52,8 @@ export function raise(left: Typed, right: Typed, context: CastContext): Typed | 
   if (!types.every((one) => one === "unknown" || isNumber(one))) return undefined;
   const type = types.includes("numeric") && !types.some(isFloat) ? "numeric" : "float8";
   const [a, b] = [cast(left, type, context).sql, cast(right, type, context).sql];
-  return { sql: call(type === "numeric" ? "_numeric_power" : "_power", a, b), type };
+  if (type === "numeric") return { sql: call("_numeric_power", a, b), type };
+  return { sql: call("_libm", call("_power", a, b), call("pow", a, b)), type };
 }
 
 const isPlainInteger = (type: SqlType): boolean => isInteger(type) && isNumber(type);

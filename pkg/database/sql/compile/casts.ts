@@ -19,6 +19,7 @@ import {
 } from "../types/types.js";
 import { literalValue } from "./literals.js";
 import { missingCast, missingType } from "./missing.js";
+import { padded, unpadded } from "./padding.js";
 import { temporalCast } from "./temporal-casts.js";
 import { call, infix, literal, NULL, type Sql, sql } from "./tree.js";
 import type { Column, Typed } from "./typed.js";
@@ -57,6 +58,8 @@ export interface CastContext {
   readonly text: TextContext;
   /** Decides what a parameter is, the first time that it is asked. @returns its type */
   parameter(index: number, type: SqlType): SqlType;
+  /** Called if a `*` includes a column that a stored view would name differently. */
+  readonly onUnstorableName?: () => void;
 }
 
 /** Gives what is `unknown` its type, and leaves all else as it is. */
@@ -70,8 +73,10 @@ export function decide(value: Typed, type: SqlType, context: CastContext): Typed
   if (value.text === undefined)
     return { sql: call("_from_text", value.sql, literal(wanted)), type: wanted };
   if (value.text === null) return { sql: NULL, type: wanted };
-  if (categoryOf(elementOf(wanted)) === "D" && isRelative(value.text))
+  if (categoryOf(elementOf(wanted)) === "D" && isRelative(value.text)) {
+    if (value.stored) context.text.observeStoredLiteral?.(value.stored, value.text, wanted);
     return { sql: call("_from_text", value.sql, literal(wanted)), type: wanted };
+  }
   return { sql: literal(literalValue(value.text, value, wanted, context.text)), type: wanted };
 }
 
@@ -83,6 +88,10 @@ export function cast(given: Typed, type: SqlType, context: CastContext): Typed {
   if (converted !== undefined) return { sql: converted, type };
   throw missingCast(value.type, type);
 }
+
+/** The implicit cast of a string to `text`. Any other value is unchanged. */
+export const asText = (value: Typed, context: CastContext): Typed =>
+  isText(value.type) ? cast(value, "text", context) : decide(value, "text", context);
 
 /** Casts that nobody has to ask for when a column is written; a text becomes nothing else by itself. */
 export function assign(given: Typed, column: Column, context: CastContext): Typed {
@@ -113,7 +122,11 @@ const isExplicit = (type: SqlType) => type === "bool" || type === "json" || type
 
 function castSql(given: Typed, to: SqlType): Sql | undefined {
   const { sql: value, type: from } = given;
-  if (to === "bpchar") return sql`rtrim(${castSql(given, "text") as Sql}, ' ')`;
+  // In PostgreSQL these convert a character and its code.
+  if ([from, to].includes("char") && [from, to].includes("int4")) return undefined;
+  if (to === "name" || to === "char")
+    return call("_from_text", castSql(given, "text") as Sql, literal(to));
+  if (from === "bpchar" && isText(to)) return unpadded(value);
   if (isText(to)) return isText(from) ? value : call("_cast_text", value, literal(from));
   if (isText(from)) return call("_from_text", value, literal(to));
   if (isArray(from) || isArray(to)) return arraySql(value, from, to);
@@ -170,7 +183,11 @@ export function shorten(value: Typed, { modifiers, position }: TypeRef): Typed {
     return plain;
   }
   if (value.type === "bpchar")
-    return { ...value, modifiers, sql: sql`rtrim(substr(${value.sql}, 1, ${first}), ' ')` };
+    return {
+      ...value,
+      modifiers,
+      sql: padded(unpadded(call("substr", value.sql, 1, first)), first),
+    };
   if (value.type === "varchar")
     return { ...value, modifiers, sql: sql`substr(${value.sql}, 1, ${first})` };
   if (value.type === "numeric") {

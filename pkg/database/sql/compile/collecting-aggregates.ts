@@ -2,12 +2,12 @@
 import { unsupported } from "../errors.js";
 import { isArray, isText } from "../types/types.js";
 import { arrayOfInputs } from "./arrays.js";
-import { type CastContext, decide } from "./casts.js";
+import { asText, type CastContext, decide } from "./casts.js";
 import { type AggregateClauses, aggregateCall } from "./clauses.js";
 import { jsonItem, jsonKey } from "./json-constructors.js";
 import { meteredDistinct, meteredGroup, meteredInput, meteredWindow } from "./metering.js";
-import { sortable } from "./operators.js";
-import { call, literal, type Sql, sql } from "./tree.js";
+import { isPadded, sortable } from "./operators.js";
+import { call, collated, literal, type Sql, sql } from "./tree.js";
 import type { Typed } from "./typed.js";
 
 export const COLLECTING: ReadonlySet<string> = new Set([
@@ -33,7 +33,7 @@ export function collectingAggregate(
 ): Typed | undefined {
   if (first === undefined || !COLLECTING.has(name)) return undefined;
   const { isDistinct, filter, over, order = [] } = clauses;
-  const value = decide(first, "text", context);
+  const value = name === "string_agg" ? asText(first, context) : decide(first, "text", context);
   const sorted =
     isDistinct && order.length === 0
       ? { ...clauses, order: [{ sql: sortable(value), isDescending: false, nulls: null }] }
@@ -46,7 +46,7 @@ export function collectingAggregate(
   };
   if (name === "string_agg") {
     if (second === undefined || !isText(value.type)) return undefined;
-    const separator = decide(second, "text", context).sql;
+    const separator = asText(second, context).sql;
     if (!isDistinct) {
       const between = isShortLiteral(separator) ? separator : meteredInput(separator);
       const joined = collect("group_concat", input(value).sql, between);
@@ -83,7 +83,7 @@ export function collectingAggregate(
 
 /** The value in a form in which DISTINCT finds equal ones. */
 function canonical(value: Typed): Sql {
-  if (value.type === "numeric") return sortable(value);
+  if (isPadded(value.type)) return collated(value.sql, "RTRIM");
   if (value.type === "jsonb") return call("_cast_text", value.sql, literal("jsonb"));
   // Concatenation removes SQLite's JSON subtype, so that an array stays a string.
   return isArray(value.type) ? sql`${value.sql} || ''` : value.sql;

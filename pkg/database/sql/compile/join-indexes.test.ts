@@ -36,3 +36,11 @@ it.each([
   database.run(`SELECT * FROM ${join} ON nextval('${pairs}') > 0 AND b.id = a.id`);
   expect(database.show(`SELECT nextval('${pairs}')`)).toBe("61");
 });
+
+it("a join on a char(n) key examines only the matching rows", () => {
+  database.run(`CREATE SEQUENCE code_pairs; CREATE TABLE codes (code char(4) PRIMARY KEY);
+    INSERT INTO codes SELECT id FROM plain`);
+  const join = "codes a LEFT JOIN codes b ON nextval('code_pairs') > 0 AND b.code = a.code";
+  expect(database.show(`SELECT b.* FROM ${join} WHERE a.code = '7 '`)).toBe("7   ");
+  expect(database.show("SELECT nextval('code_pairs')")).toBe("2");
+});

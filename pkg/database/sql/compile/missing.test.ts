@@ -1,5 +1,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+import { viewRelation } from "../ddl/views.js";
+import { prepareQuery } from "../prepare.js";
 
 const TABLES = Array.from({ length: 70 }, (_, at) => `t t${at}`).join();
 
@@ -41,9 +43,11 @@ it.each([
   );
 });
 
-it("names a JSON element after its alias in *, as views stored by version 0.2.0 expect", () => {
-  const elements = "SELECT * FROM json_array_elements_text('[7]') e";
-  expect(database.show(`SELECT row_to_json(r) FROM (${elements}) r`)).toBe('{"e":"7"}');
+it("names a JSON element after its alias in the * of a stored view, whose outputs have that name", () => {
+  const text = "SELECT * FROM json_array_elements_text('[7]') e";
+  const { select } = viewRelation({ name: "v", columns: [], view: { text } }).view;
+  const { columns } = prepareQuery({ kind: "select", select }, { text: {}, types: [] });
+  expect(columns).toMatchObject([{ name: "e" }]);
 });
 
 it("accepts a number of days as a RANGE offset, like version 0.2.0", () => {

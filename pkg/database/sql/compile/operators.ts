@@ -1,4 +1,5 @@
 import { SqlError, unsupported } from "../errors.js";
+import { NAME_BYTES_MAX } from "../types/characters.js";
 import {
   type BaseType,
   elementOf,
@@ -12,9 +13,10 @@ import {
   widerNumber,
 } from "../types/types.js";
 import { bitwise, calculate, operandType, prefixed, raise } from "./arithmetic.js";
-import { type CastContext, cast, decide } from "./casts.js";
+import { asText, type CastContext, cast, decide } from "./casts.js";
 import { meteredConcatenation } from "./metering.js";
 import { missingOperator } from "./missing.js";
+import { unpadded } from "./padding.js";
 import { temporalComparand } from "./temporal-casts.js";
 import { isTemporal, temporalArithmetic } from "./temporal-operators.js";
 import { call, collated, hasTrait, infix, literal, type Sql, sql, TRAIT } from "./tree.js";
@@ -96,6 +98,7 @@ export function comparable(
 ): readonly [left: Sql, right: Sql] {
   const type = comparisonType(left.type, right.type);
   if (type === undefined || isUnordered(type)) throw noOperator(operator, left, right, position);
+  if (isNameColumn(left) && isNameColumn(right)) return [left.sql, right.sql];
   if (isIndexedAsInteger(left, right)) return [left.sql, asInteger(right, operator, true)];
   if (isIndexedAsInteger(right, left)) return [asInteger(left, operator, false), right.sql];
   return [comparand(left, type, context), comparand(right, type, context)];
@@ -105,9 +108,11 @@ export function comparable(
 export function comparisonType(a: SqlType, b: SqlType): SqlType | undefined {
   if (isNumber(a) && isNumber(b)) return operandType(a, b);
   if ([a, b].includes("time") && [a, b].includes("interval")) return "interval";
-  const isPadded = [a, b].includes("bpchar") && [a, b].includes("varchar");
-  return isPadded ? "bpchar" : commonType(a, b);
+  return [a, b].includes("bpchar") && [a, b].includes("varchar") ? "bpchar" : commonType(a, b);
 }
+
+const isNameColumn = ({ type, sql: value }: Typed): boolean =>
+  type === "name" && value.kind === "column";
 
 /** Converting the constant instead of the column lets SQLite use an index on the column. */
 const isIndexedAsInteger = (column: Typed, constant: Typed): boolean =>
@@ -127,16 +132,23 @@ function asInteger({ sql: value }: Typed, operator: string, isRight: boolean): S
 export function comparand(value: Typed, type: SqlType, context: CastContext): Sql {
   const isExact = isInteger(type) || (type === "float8" && value.type !== "int8");
   if (isInteger(value.type) && isExact) return value.sql;
+  // The catalogs have identifiers in full, and a `name` that is compared with one is truncated.
+  if (type === "name" && value.type === "name")
+    return sql`iif(octet_length(${value.sql}) > ${NAME_BYTES_MAX}, _from_text(${value.sql}, 'name'), ${value.sql})`;
   return temporalComparand(value.sql, value.type, type) ?? sortable(cast(value, type, context));
 }
 
 /** Whether SQLite must compare values of the type by a key that `sortable` computes. */
 export const hasSortKey = (type: SqlType): boolean =>
-  type === "interval" || type === "jsonb" || isArray(type);
+  type === "interval" || type === "jsonb" || type === "bpchar" || isArray(type);
+
+/** Whether equal values of the type can differ in trailing spaces, which the collation RTRIM ignores. */
+export const isPadded = (type: SqlType): boolean => type === "numeric" || type === "bpchar";
 
 /** What SQLite orders, and tests for equality, as PostgreSQL does the value. */
 export function sortable({ sql: value, type }: Typed): Sql {
   if (type === "numeric") return collated(value, "RTRIM");
+  if (type === "bpchar") return unpadded(value);
   if (type === "jsonb") return call("_jsonb_key", value);
   if (isArray(type)) return call("_array_key", value, literal(elementOf(type)));
   return type === "interval" ? call("_interval_length", value) : value;
@@ -171,7 +183,7 @@ const minus: Family = (left, right, context, operator) => {
   if (left.type === "jsonb" && isArray(right.type))
     return ofJsonb("_json_without_keys", "text[]", "jsonb")(left, right, context, operator);
   if (left.type === "jsonb") {
-    const key = isInteger(right.type) ? right : decide(right, "text", context);
+    const key = isInteger(right.type) ? right : asText(right, context);
     if (!isInteger(key.type) && !isText(key.type)) return undefined;
     return { sql: sql`_json_without(${left.sql}, ${key.sql})`, type: "jsonb" };
   }
@@ -213,7 +225,7 @@ const textMatch =
   (name: string, flags: string, isNot: boolean): Family =>
   (left, right, context) => {
     if (!isText(left.type) && left.type !== "unknown") return undefined;
-    const [a, b] = [decide(left, "text", context).sql, decide(right, "text", context).sql];
+    const [a, b] = [decide(left, "text", context).sql, asText(right, context).sql];
     const match =
       name === "matches" ? call("_matches", a, b, literal(flags)) : call(`_${name}`, a, b);
     return { sql: isNot ? sql`(NOT ${match})` : match, type: "bool" };
@@ -223,7 +235,7 @@ const member =
   (name: string, type: SqlType): Family =>
   (left, right, context) => {
     if (left.type !== "jsonb" && left.type !== "json") return undefined;
-    const key = isInteger(right.type) ? right : decide(right, "text", context);
+    const key = isInteger(right.type) ? right : asText(right, context);
     if (!isInteger(key.type) && !isText(key.type)) return undefined;
     const result = call(`_${name}`, left.sql, key.sql, literal(left.type));
     return { sql: result, type: type === "json" ? left.type : type };

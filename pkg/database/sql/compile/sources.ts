@@ -10,6 +10,7 @@ import type { ExpressionCompiler, Query } from "./expressions.js";
 import { leftJoinLookups } from "./join-indexes.js";
 import { joinUsing } from "./join-using.js";
 import { meteredGroup, meteredInput } from "./metering.js";
+import { padded } from "./padding.js";
 import type { Relation, Relations } from "./relations.js";
 import {
   expand,
@@ -201,7 +202,7 @@ function compileTable(
   };
   const own = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
   const keyed = withNodeKeys(own, alias, relation.nodeIds);
-  const fields = [...keyed.fields, ...systemFields(relation, alias)];
+  const fields = [...keyed.fields.map(withPadding), ...systemFields(relation, alias)];
   const table = {
     ...STABLE_SHAPE,
     ...own,
@@ -214,6 +215,11 @@ function compileTable(
     [table, relation.table ? parts.recorder.occurrence(relation.table, table) : []],
   ]);
   return { ...STABLE_SHAPE, ...single(sql`(${stored.query})`, alias, table), isWatched, filters };
+}
+
+function withPadding(field: Field): Field {
+  const width = field.type === "bpchar" ? field.modifiers?.[0] : undefined;
+  return width === undefined ? field : { ...field, sql: padded(field.sql, width) };
 }
 
 function systemFields({ oid, xmax, columns }: Relation, alias: string): readonly Field[] {
@@ -344,10 +350,14 @@ function compileCall(
     const own = columns.length === 1 ? (alias?.name ?? name) : name;
     return { name: names[at] ?? own, type, sql: sql`(${columnRef(sqlName, read)})` };
   });
-  // `*` still returns the column under the alias, because views stored by 0.2.0 record that name.
   const [first] = fields as [Field];
-  if (columnName !== undefined && names.length === 0 && first.name !== columnName)
-    fields.push({ ...first, name: columnName, isSystem: true });
+  const hasOwnName = columnName !== undefined && names.length === 0 && first.name !== columnName;
+  // In a stored view, `*` returns the column under the alias, which the view's outputs record.
+  if (hasOwnName && source.isStored) fields.push({ ...first, name: columnName, isSystem: true });
+  else if (hasOwnName) {
+    fields[0] = { ...first, name: columnName };
+    if (!hasOrdinality) fields.push({ ...first, isSystem: true });
+  }
   if (hasOrdinality) {
     const name = names[columns.length] ?? "ordinality";
     fields.push({ name, type: "int8", sql: sql`(${columnRef(sqlName, ordinality)})` });
@@ -358,6 +368,7 @@ function compileCall(
     anchor: columnRef(sqlName, "value"),
     ordinal: columnRef(sqlName, ordinality),
     isScalar: columns.length === 1 && !hasOrdinality,
+    onExpand: hasOwnName ? compiler.castContext.onUnstorableName : undefined,
   };
   return single(rows, sqlName, table);
 }

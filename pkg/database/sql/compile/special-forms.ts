@@ -1,7 +1,7 @@
 /** Functions that no signature can describe: they are variadic or have their own typing rules. */
 import { SqlError, unsupported } from "../errors.js";
 import { isArray, isInteger, isNumber, isText, typeInfo } from "../types/types.js";
-import { type CastContext, cast, decide, type SpecialForm } from "./casts.js";
+import { asText, type CastContext, cast, decide, type SpecialForm } from "./casts.js";
 import { JSON_FORMS } from "./json-constructors.js";
 import { meteredOperand } from "./metering.js";
 import { checkSortable, comparable, comparisonType, sortable } from "./operators.js";
@@ -24,12 +24,12 @@ const extreme =
     return { sql: sql`(SELECT c1 FROM (${best}))`, type };
   };
 
-/** The output form of each value, which for a boolean differs from its cast to text. */
+/** The output form of each value, which for `boolean` and `char(n)` differs from its cast to text. */
 const outputTexts = (given: readonly Typed[], context: CastContext): readonly Sql[] =>
   given.map((one) => {
     const value = decide(one, "text", context);
     if (value.type === "bool") return sql`CASE ${value.sql} WHEN 1 THEN 't' WHEN 0 THEN 'f' END`;
-    return cast(value, "text", context).sql;
+    return value.type === "bpchar" ? value.sql : cast(value, "text", context).sql;
   });
 
 const nullIf: SpecialForm = ({ given, context, position }) => {
@@ -40,7 +40,8 @@ const nullIf: SpecialForm = ({ given, context, position }) => {
   // Integers of different sizes, and the two float types, have operators between them.
   const compared = comparisonType(own.type, second.type) ?? own.type;
   const isPromoted = isNumber(compared) && !isInteger(compared) && own.type !== "float4";
-  const value = isPromoted ? cast(own, compared, context) : own;
+  const isTrimmed = own.type === "bpchar" && compared === "text";
+  const value = isPromoted || isTrimmed ? cast(own, compared, context) : own;
   const type = value.type === "varchar" ? "text" : value.type;
   const [a, b] = comparable("=", value, second, context, position);
   if (isSameSql(a, value.sql) || value.type === "numeric")
@@ -73,7 +74,8 @@ const FORMS: Readonly<Record<string, SpecialForm>> = {
   },
   concat_ws: ({ given, context, position }) => {
     checkSeparator("concat_ws", given[0], position);
-    const texts = outputTexts(given, context).map((text) => meteredOperand(text, context));
+    const values = given.map((one, at) => (at === 0 ? asText(one, context) : one));
+    const texts = outputTexts(values, context).map((text) => meteredOperand(text, context));
     return { sql: call("concat_ws", ...texts), type: "text" };
   },
   array_to_string: ({ given, context, position }) => {

@@ -5,10 +5,11 @@ import { commonType } from "./operators.js";
 import type { Sql } from "./tree.js";
 import type { Typed } from "./typed.js";
 
-/** `text` converts implicitly to `varchar` and `name`, and back, so the first one wins. */
+/** `text` converts implicitly to `varchar`, `char(n)` and `name`, and back, so the first one wins. */
 export function resolvedType(first: SqlType, second: SqlType): SqlType | undefined {
   if (first === "name" && isText(second)) return first;
-  if (first === "varchar" && isText(second)) return second === "name" ? second : first;
+  if ((first === "varchar" || first === "bpchar") && isText(second))
+    return second === "name" ? second : first;
   return commonType(first, second);
 }
 

@@ -85,11 +85,13 @@ export function columnType(
   type: TypeRef,
   collation: ColumnSpec["collation"],
 ): Pick<TableColumn, "type" | "modifiers" | "collation"> {
-  const known = typeOf({ ...type, name: type.name === "char" ? "bpchar" : type.name });
+  const known = typeOf(type);
   const takesLength = /^(varchar|bpchar|numeric|time|timestamp|timestamptz)$/.test(known);
   if (known.startsWith("reg") || known.endsWith("vector") || known === "void")
     throw unsupported(`Columns of the type ${known}`, type.position);
-  const modifiers = known === "bpchar" && type.modifiers.length === 0 ? [1] : type.modifiers;
+  const { modifiers } = type;
+  if (known === "bpchar" && modifiers.length === 0)
+    throw unsupported("Columns of bpchar without a length", type.position, "use text or char(n)");
   if (collation !== undefined && !isText(elementOf(known)))
     throw new SqlError(
       "42804",

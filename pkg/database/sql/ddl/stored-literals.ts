@@ -8,7 +8,7 @@ import { quoteText } from "../compile/typed.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { DdlCommand } from "../parser/ast.js";
 import { tokenize } from "../parser/lexer.js";
-import { DEFAULT_STYLE } from "../settings/text-style.js";
+import { isRelative } from "../temporal/keywords.js";
 import { fromText, type TextContext, toText } from "../types/text.js";
 import type { SqlType } from "../types/types.js";
 
@@ -21,7 +21,6 @@ export function withPortableLiterals<T>(
   context: TextContext,
   execute: (command: DdlCommand, context: TextContext) => T,
 ): T {
-  if (context.style.key === DEFAULT_STYLE.key) return execute(command, context);
   const own = new Set<string>();
   mapStrings(command, (text) => {
     own.add(text);
@@ -56,6 +55,9 @@ export function withPortableLiterals<T>(
 
 function portableSpelling(text: string, type: SqlType, context: TextContext): string {
   if (!/^(date|time|interval)/.test(type)) return text;
+  // PostgreSQL would keep the time of the definition, which is rarely what its author means.
+  if (isRelative(text))
+    throw unsupported(`Storing the literal '${text}'`, undefined, "use now() or current_date");
   const value = fromText(text, type, context);
   const standard = withDefaultStyle(context);
   try {

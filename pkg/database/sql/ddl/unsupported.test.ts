@@ -40,6 +40,17 @@ CREATE UNIQUE INDEX ON t (name) WHERE id > 0; INSERT INTO t VALUES (2) ON CONFLI
 INSERT INTO t AS excluded VALUES (1) ON CONFLICT (id) DO UPDATE SET name = 'x' | named "excluded"
 SELECT 't[]'::regtype | row type of t[]
 SELECT * FROM collation for ('x'::text) c | COLLATION FOR
+UPDATE t SET name = 'x' FROM v RETURNING * | RETURNING *
+DELETE FROM t USING v RETURNING 1, * | RETURNING *
+CREATE VIEW w AS SELECT * FROM json_array_elements('[1]') e | JSON array in a view
+CREATE TABLE u (a bpchar) | bpchar without a length
+CREATE TABLE u (a char[]) | character[]
+CREATE TABLE u (a timestamp DEFAULT 'now') | 'now'
+ALTER TABLE t ADD CHECK (at < 'tomorrow') | 'tomorrow'
+CREATE VIEW w AS SELECT date 'today' | 'today'
+SELECT 'é'::"char" | not ASCII
+SELECT 65::"char" | cast from integer
+SELECT '1'::"char"::int | cast from "char"
 DROP SCHEMA public CASCADE | public
 GRANT SELECT ON t TO PUBLIC | GRANT`
   .trim()

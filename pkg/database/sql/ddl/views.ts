@@ -53,7 +53,12 @@ export function newView(
   };
   // Compile twice: first as part of the statement, for correct error positions; then from the
   // view's own text, to record the offsets of the relation names in that text.
-  const { columns } = new SelectCompiler(context, relations).select(select, undefined);
+  const onUnstorableName = () => {
+    const hint = "name its column, as in json_array_elements(…) AS e (value)";
+    throw unsupported("* over the elements of a JSON array in a view", position, hint);
+  };
+  const compiler = new SelectCompiler({ ...context, onUnstorableName }, relations);
+  const { columns } = compiler.select(select, undefined);
   new SelectCompiler(context, recording).select(stored, undefined);
   if (names.length > columns.length)
     throw new SqlError("42601", "CREATE VIEW specifies more column names than columns", {

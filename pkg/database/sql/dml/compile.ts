@@ -1,5 +1,6 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { AccessRecorder } from "../access/statement-access.js";
+import { identifier } from "../catalog/deparse.js";
 import type { CastContext } from "../compile/casts.js";
 import { printSql } from "../compile/print.js";
 import type { Relation, Relations } from "../compile/relations.js";
@@ -371,10 +372,17 @@ class WriteCompiler {
     const from = [relation(GIVEN, this.#name, position)];
     const targets: readonly Target[] = returning;
     const core: SelectCore = { ...STABLE_SHAPE, ...CORE, targets, from, where: null, position };
+    const hasOthers = "from" in rest && rest.from.length > 0;
+    const star = targets.find(({ value }) => value.kind === "all" && value.of.length === 0);
+    if (hasOthers && star !== undefined)
+      throw unsupported(
+        "RETURNING * with FROM or USING",
+        star.value.position,
+        `RETURNING ${identifier(this.#name)}.* returns the columns of the target table`,
+      );
     try {
       return this.#compile(withOuter(asSelect(core), into));
     } catch (error) {
-      const hasOthers = "from" in rest && rest.from.length > 0;
       if (!hasOthers || !(error instanceof SqlError) || !/^42(P01|703)$/.test(error.code))
         throw error;
       throw unsupported("RETURNING columns of other tables", error.details.position);

@@ -1,5 +1,6 @@
 import { SqlError } from "../errors.js";
 import { type Cell, elementsOf, mapElements, packItems, unpackItems } from "../types/arrays.js";
+import { withoutPadding } from "../types/characters.js";
 import { numericOfFloat, roundNumeric } from "../types/decimal.js";
 import { jsonKind, toJsonb } from "../types/json.js";
 import {
@@ -73,7 +74,8 @@ export function castFunctions(context: TextContext): Readonly<Record<string, Sql
     if (from === "jsonb" && (isNumber(to) || to === "bool")) return fromJsonb(cell as string, to);
     if (from === "bool" && to === "int4") return cell;
     if (from === "int4" && to === "bool") return BigInt(cell !== 0n);
-    return fromText(castText(cell, from), to, context);
+    const text = from === "bpchar" ? withoutPadding(cell as string) : castText(cell, from);
+    return fromText(text, to, context);
   };
   return {
     from_text: (text: string, type: SqlType) => fromText(text, type, context),

@@ -1,4 +1,5 @@
 import { SqlError } from "../errors.js";
+import type { Cell } from "../types/arrays.js";
 import { divisionByZero, Exact } from "../types/decimal.js";
 import {
   complexPower,
@@ -44,15 +45,7 @@ function power(base: number, exponent: number): number {
   if (base === 1 || (base === -1 && isInfinite(exponent))) return 1;
   if (base === 0 && exponent < 0) throw zeroToNegativePower();
   if (base < 0 && Number.isFinite(exponent) && !Number.isInteger(exponent)) throw complexPower();
-  const result = checked(base ** exponent, base, exponent, base === 0);
-  // V8's `pow` can be off by one unit in the last place, which shows in powers such as 10 ^ 308.
-  const isSmallInteger = Number.isInteger(exponent) && Math.abs(exponent) <= 1_100;
-  if (!isSmallInteger || !Number.isInteger(base) || base === 0 || Number.isSafeInteger(result))
-    return result;
-  const exact = BigInt(base) ** BigInt(Math.abs(exponent));
-  if (exponent > 0) return Number(exact);
-  const digits = String(exact).length + 30;
-  return Number(`${10n ** BigInt(digits) / exact}e-${digits}`);
+  return checked(base ** exponent, base, exponent, base === 0);
 }
 
 const within =
@@ -80,7 +73,7 @@ const UNARY: Readonly<Record<string, (value: number) => number>> = {
     return Math.sqrt(value);
   },
   cbrt: Math.cbrt,
-  exp: (value) => (value === 1 ? Math.E : checked(Math.exp(value), value, 0, false)),
+  exp: (value) => checked(Math.exp(value), value, 0, false),
   ln: (value) => logarithm(value, Math.log),
   log10: (value) => logarithm(value, Math.log10),
   degrees: (value) => checked(value / RADIANS_PER_DEGREE, value, 0, value === 0),
@@ -135,3 +128,10 @@ export const FLOAT_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
   float_bucket: (value: FloatCell, low: FloatCell, high: FloatCell, count: bigint) =>
     floatBucket(Number(value), Number(low), Number(high), count),
 };
+
+/**
+ * SQLite computes with the C library, like PostgreSQL; JavaScript can differ in the last digit. But
+ * SQLite returns NULL for NaN and for invalid arguments, so `own` decides those.
+ */
+export const libm = (own: Cell, native: Cell): Cell =>
+  Number.isFinite(own) && Number.isFinite(native) ? native : own;

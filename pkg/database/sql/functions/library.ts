@@ -7,7 +7,7 @@ import { floatCell } from "../types/numbers.js";
 import { ARRAY_FUNCTIONS, LENIENT_ARRAY_FUNCTIONS } from "./arrays.js";
 import { castFunctions } from "./casts.js";
 import { timeFunctions } from "./datetime.js";
-import { FLOAT_FUNCTIONS } from "./floats.js";
+import { FLOAT_FUNCTIONS, libm } from "./floats.js";
 import type { FunctionContext, SqlFunction } from "./function.js";
 import { JSON_FUNCTIONS, jsonBuilders, jsonKeyFunction } from "./json.js";
 import { JSON_UPDATE_FUNCTIONS } from "./json-updates.js";
@@ -34,7 +34,12 @@ export function functionLibrary(
   context: FunctionContext,
   own: Readonly<Record<string, SqlFunction>>,
 ): readonly LibraryFunction[] {
-  const lenient = { overlaps, ...LENIENT_ARRAY_FUNCTIONS, json_key: jsonKeyFunction(context) };
+  const lenient = {
+    overlaps,
+    libm,
+    ...LENIENT_ARRAY_FUNCTIONS,
+    json_key: jsonKeyFunction(context),
+  };
   const all = {
     ...lenient,
     ...TEXT_FUNCTIONS,

@@ -29,6 +29,7 @@ const padded: Growth = (_text: string, length: bigint) =>
 const GROWTH: Readonly<Record<string, Growth>> = {
   lpad: padded,
   rpad: padded,
+  padded,
   property: parsedJsonBytes,
   replace: (text: string, from: string, to: string) =>
     to.length <= from.length ? 0 : COPIED_BYTES * occurrences(text, from) * to.length,

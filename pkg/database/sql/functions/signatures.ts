@@ -2,12 +2,12 @@ import { type CastContext, cast, decide } from "../compile/casts.js";
 import type { AggregateClauses } from "../compile/clauses.js";
 import { distance } from "../compile/coercion.js";
 import { missingFunction } from "../compile/missing.js";
-import { commonType, sortable } from "../compile/operators.js";
+import { commonType, isPadded, sortable } from "../compile/operators.js";
 import { parseTemplate, type Template } from "../compile/template.js";
-import { literal } from "../compile/tree.js";
+import { collated, literal } from "../compile/tree.js";
 import type { Typed } from "../compile/typed.js";
 import { SqlError } from "../errors.js";
-import { elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
+import { elementOf, isArray, type SqlType, typeInfo, UNKNOWN_OID } from "../types/types.js";
 import { DATETIME_SIGNATURES } from "./datetime-signatures.js";
 import { PRIVILEGE_SIGNATURES } from "./privileges.js";
 import { SIZE_SIGNATURES } from "./sizes.js";
@@ -31,6 +31,7 @@ char_length(text) int4 = length($1)
 character_length(text) int4 = length($1)
 octet_length(text) int4 = octet_length($1)
 length(bytea) int4 = length($1)
+octet_length(bpchar) int4 = octet_length($1)
 octet_length(bytea) int4 = length($1)
 substr(text, int4) text
 substr(text, int4, int4) text
@@ -99,12 +100,18 @@ sha384(bytea) bytea
 sha512(bytea) bytea
 similar_to(text, text) bool
 similar_to(text, text, text) bool
+similar_to(bpchar, text) bool
+similar_to(bpchar, text, text) bool
 regexp_split_to_array(text, text) text[]
 regexp_split_to_array(text, text, text) text[]
 like(text, text) bool
 ilike(text, text) bool
 like(text, text, text) bool
 ilike(text, text, text) bool
+like(bpchar, text) bool
+ilike(bpchar, text) bool
+like(bpchar, text, text) bool
+ilike(bpchar, text, text) bool
 random() float8
 gen_random_uuid() uuid
 uuid_generate_v4() uuid = _gen_random_uuid()
@@ -399,18 +406,19 @@ function apply(
   signature.template ??= parseTemplate(signature.sql);
   const isExtreme = /^_?(min|max)/.test(signature.sql);
   // SQLite compares the inputs of these aggregates itself.
-  const inputOf = (value: Typed) =>
-    (value.type === "numeric" && (isExtreme || clauses.isDistinct)) ||
-    (clauses.isDistinct && signature.sql.startsWith("count"))
-      ? sortable(value)
-      : value.sql;
+  const inputOf = (value: Typed) => {
+    if (isPadded(value.type) && (isExtreme || clauses.isDistinct))
+      return collated(value.sql, "RTRIM");
+    return clauses.isDistinct && signature.sql.startsWith("count") ? sortable(value) : value.sql;
+  };
   const typeName = literal(isArray(own) ? elementOf(own) : (values[0]?.type ?? own));
   const sql = signature.template(
     [...values.map(inputOf), typeName],
     isExtreme ? { ...clauses, isDistinct: false } : clauses,
   );
   if (signature.sql.startsWith("_type_oid")) {
-    const { oid } = typeInfo(values[0]?.type ?? "text");
+    const isUntyped = first?.type === "unknown" && first.text !== undefined;
+    const oid = isUntyped ? UNKNOWN_OID : typeInfo(values[0]?.type ?? "text").oid;
     return { sql: literal(BigInt(oid)), type: "regtype", kind: "scalar" };
   }
   const type = wantedOf(signature.resultType, own);

@@ -158,6 +158,7 @@ export const TEXT_FUNCTIONS: Readonly<Record<string, SqlFunction>> = {
     return text.repeat(Math.max(Number(count), 0));
   },
   lpad: (text: string, length: bigint, fill: string) => pad(text, length, fill, true),
+  padded: (text: string, length: bigint) => pad(text, length, " ", false),
   rpad: (text: string, length: bigint, fill: string) => pad(text, length, fill, false),
   split_part: splitPart,
   translate,

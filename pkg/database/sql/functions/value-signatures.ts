@@ -3,11 +3,14 @@
 const each = (names: string, line: (name: string) => string): string =>
   names.split(" ").map(line).join("\n");
 
-const FLOAT_FUNCTIONS =
-  "ceil floor trunc round sqrt cbrt exp ln log10 degrees radians sin cos tan cot asin acos atan sinh cosh tanh asinh acosh atanh";
+const FLOAT_FUNCTIONS = "ceil floor trunc round sqrt cbrt degrees radians";
+/** SQLite has these under the same names; see `libm`. */
+const LIBM_FUNCTIONS = "exp ln log10 sin cos tan asin acos atan sinh cosh tanh asinh acosh atanh";
 
 export const VALUE_SCALARS = `
 ${each(FLOAT_FUNCTIONS, (name) => `${name}(float8) float8`)}
+${each(LIBM_FUNCTIONS, (name) => `${name}(float8) float8 = _libm(_${name}($1), ${name}($1))`)}
+cot(float8) float8 = _libm(_cot($1), 1 / tan($1))
 ${each("ceil floor sign abs sqrt exp ln log10", (name) => `${name}(numeric) numeric = _numeric_${name}($1)`)}
 ${each("log power div gcd lcm", (name) => `${name}(numeric, numeric) numeric = _numeric_${name}($1, $2)`)}
 ${each("round trunc", (name) => `${name}(numeric) numeric = _numeric_${name}($1, 0)`)}
@@ -20,14 +23,13 @@ ${each("float4 float8", (type) => `abs(${type}) ${type} = _float_abs($1)`)}
 ceiling(float8) float8 = _ceil($1)
 ceiling(numeric) numeric = _numeric_ceil($1)
 sign(float8) float8 = _float_sign($1)
-log(float8) float8 = _log10($1)
+log(float8) float8 = _libm(_log10($1), log10($1))
 log(numeric) numeric = _numeric_log10($1)
-power(float8, float8) float8
-pow(float8, float8) float8 = _power($1, $2)
+${each("power pow", (name) => `${name}(float8, float8) float8 = _libm(_power($1, $2), pow($1, $2))`)}
 pow(numeric, numeric) numeric = _numeric_power($1, $2)
 mod(numeric, numeric) numeric = _numeric_modulo($1, $2)
 pi() float8 = pi()
-atan2(float8, float8) float8
+atan2(float8, float8) float8 = _libm(_atan2($1, $2), atan2($1, $2))
 scale(numeric) int4
 min_scale(numeric) int4
 trim_scale(numeric) numeric

@@ -1,5 +1,7 @@
 import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { unsupported } from "../errors.js";
 import type { SqlFunction } from "../functions/function.js";
+import { hasNul } from "../tables/row-codec.js";
 import type { SqlType } from "../types/types.js";
 import { INDEX_KEY_FUNCTIONS } from "./index-keys.js";
 import {
@@ -20,6 +22,12 @@ export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {
       const key = name.startsWith("$") ? `$${name}` : name;
       const stored = Object.hasOwn(properties, key) ? (properties[key] as JsonValue) : null;
       const cell = cellOfStored(stored, type as SqlType);
+      if (typeof cell === "string" && type !== "jsonb" && hasNul(cell, type as SqlType))
+        throw unsupported(
+          `NUL in the property ${name} of ${label}`,
+          undefined,
+          "remove it with openCypher, or read nodes.properties, which escapes it",
+        );
       if (cell !== undefined) return cell;
       const own = typeOfStored(stored);
       // If the column's type should already fit this value, the value is outside the range of its

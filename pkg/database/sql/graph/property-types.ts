@@ -10,6 +10,7 @@ import {
   toNumber,
   type Value,
 } from "../../../storage/values/index.js";
+import { roundEven } from "../functions/floats.js";
 import type { Cell } from "../types/arrays.js";
 import { DAY_MICROS } from "../types/datetime.js";
 import { packInterval } from "../types/interval.js";
@@ -100,7 +101,7 @@ function cellOfNumber(stored: number, type: SqlType): Cell | undefined {
 /** From 1970. Later timestamps would overflow 64-bit microseconds. */
 const DAYS_MAX = 100_000_000;
 const micros = (days: number, nanoOfDay: number) =>
-  BigInt(days) * DAY_MICROS + BigInt(Math.floor(nanoOfDay / 1000));
+  BigInt(days) * DAY_MICROS + BigInt(roundEven(nanoOfDay / 1000));
 
 function cellOfValue(value: Value, type: SqlType): Cell | undefined {
   switch (type) {
@@ -125,7 +126,7 @@ function cellOfValue(value: Value, type: SqlType): Cell | undefined {
     }
     case "interval": {
       const { months, days, seconds, nanoseconds } = value as DurationValue;
-      const rest = BigInt(seconds) * 1_000_000n + BigInt(Math.floor(nanoseconds / 1000));
+      const rest = BigInt(seconds) * 1_000_000n + BigInt(roundEven(nanoseconds / 1000));
       return packInterval({ months, days, micros: rest });
     }
     default:

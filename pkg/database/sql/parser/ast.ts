@@ -140,6 +140,8 @@ export type Source = Located &
         readonly call: FunctionCall;
         readonly alias: Alias | null;
         readonly hasOrdinality: boolean;
+        /** It is part of a stored view. */
+        readonly isStored: boolean;
       }
     | {
         readonly kind: "join";

@@ -83,6 +83,9 @@ const MULTI_WORD_TYPES: readonly (readonly [words: readonly string[], name: stri
   [["time", "without", "time", "zone"], "time"],
 ];
 
+/** These keywords mean `bpchar`, unlike the name `"char"`. */
+const CHARACTER_TYPES = [["char"], ["character"], ["national", "character"]];
+
 /** Parses expressions by precedence climbing. The subclass parses subqueries. */
 export abstract class ExpressionParser extends TokenCursor {
   /** The current statement locks rows, has side effects or needs the session. */
@@ -148,14 +151,20 @@ export abstract class ExpressionParser extends TokenCursor {
     });
   }
 
-  typeRef(): TypeRef {
+  /** @param length - of the keyword `char` without one */
+  typeRef(length: readonly number[] = [1]): TypeRef {
     const { position } = this.token;
-    const name = this.#typeName();
+    const isCharacter = CHARACTER_TYPES.some((words) => this.isWord(...words));
+    const given = this.#typeName();
+    const isPadded = isCharacter && given !== "varchar";
+    const name = isPadded ? "bpchar" : given;
     const modifiers = this.isSymbol("(")
       ? this.inParentheses(() =>
           this.list(() => (this.takeSymbol("-") ? -1 : 1) * Number(this.#number())),
         )
-      : [];
+      : isPadded
+        ? length
+        : [];
     // The time zone clause follows the precision, as in `timestamp(3) with time zone`.
     const isZoned = name === "timestamp" && this.takeWord("with", "time", "zone");
     if (!isZoned && /^time/.test(name)) this.takeWord("without", "time", "zone");
@@ -483,7 +492,7 @@ export abstract class ExpressionParser extends TokenCursor {
   }
 
   #castLiteral(position: number): Expression {
-    const type = this.typeRef();
+    const type = this.typeRef([]);
     if (this.token.kind !== "text") throw this.unexpected();
     return { kind: "cast", of: this.#stringLiteral(), type, position };
   }

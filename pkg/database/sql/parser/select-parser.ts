@@ -265,7 +265,8 @@ export class SelectParser extends ExpressionParser {
       const hasOrdinality = this.takeWord("with", "ordinality");
       if (this.#hasColumnDefinitions())
         throw unsupported(`${call.name} with a column definition list`, position);
-      return { kind: "call", call, alias: this.#alias(), hasOrdinality, position };
+      const isStored = this.storedSource !== undefined;
+      return { kind: "call", call, alias: this.#alias(), hasOrdinality, isStored, position };
     }
     this.takeSymbol("*");
     const alias = this.#alias();

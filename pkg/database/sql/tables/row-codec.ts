@@ -1,5 +1,6 @@
 import { SqlError, unsupported } from "../errors.js";
 import { type Cell, floatJson, type Item, isList, unpackItems } from "../types/arrays.js";
+import { withoutPadding } from "../types/characters.js";
 import { isInfinite, isInfiniteDate, roundMicros, roundTimestamp } from "../types/datetime.js";
 import { fitNumeric } from "../types/decimal.js";
 import { documentKey, toJsonb } from "../types/json.js";
@@ -79,12 +80,15 @@ export function encodeValue(cell: Cell, column: TableColumn, isExact: boolean): 
 
 const NUL_ESCAPE = /(?<!\\)(?:\\\\)*\\u0000/;
 
+export const hasNul = (text: string, type: SqlType): boolean =>
+  isArray(type) ? NUL_ESCAPE.test(text) : text.includes("\0");
+
 /**
  * A string of the graph may contain NUL, which PostgreSQL cannot restore from a dump.
  * @throws SqlError `22021`
  */
 export function checkNoNul(text: string, { name, type }: TableColumn): void {
-  if (!(isArray(type) ? NUL_ESCAPE.test(text) : text.includes("\0"))) return;
+  if (!hasNul(text, type)) return;
   throw new SqlError("22021", `column "${name}" cannot store NUL; nothing was written`, {
     hint: "remove it with regexp_replace(value, '\\x00', '', 'g'), or use the type bytea",
     column: name,
@@ -104,8 +108,7 @@ export function recodeValue(
 function storedString(text: string, column: TableColumn, isExact: boolean): string {
   const { type, modifiers } = column;
   if (type === "varchar") return limitLength(text, modifiers[0], type);
-  // Trailing spaces are insignificant in `char(n)`.
-  if (type === "bpchar") return limitLength(text, modifiers[0], type).replace(/ +$/, "");
+  if (type === "bpchar") return withoutPadding(limitLength(text, modifiers[0], type));
   if (type === "jsonb")
     return isExact ? EXACT_JSONB_PREFIX + toJsonb(text) : inexactJsonb(text, column);
   if (!/^(numeric|float[48])\[/.test(type)) return text;

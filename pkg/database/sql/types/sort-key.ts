@@ -1,5 +1,6 @@
 /** Keys by which SQLite compares arrays and `jsonb`, whose own text is in no useful order. */
 import { type Cell, dimensionsOf, elementsOf, unpackItems } from "./arrays.js";
+import { withoutPadding } from "./characters.js";
 import { intervalMicros, unpackInterval } from "./interval.js";
 import { documentKey } from "./json.js";
 import { numericOfInteger, parseNumeric } from "./numeric.js";
@@ -11,6 +12,7 @@ export function elementKey(cell: Exclude<Cell, null>, type: BaseType): string {
   if (typeof cell === "bigint") return numericOfInteger(cell);
   const text = cell as string;
   if (type === "numeric") return text.trimEnd();
+  if (type === "bpchar") return withoutPadding(text);
   if (type === "interval") return numericOfInteger(intervalMicros(unpackInterval(text)));
   return type === "jsonb" ? documentKey(text) : text;
 }

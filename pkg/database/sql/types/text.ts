@@ -7,6 +7,7 @@ import { parseInterval } from "../temporal/interval-input.js";
 import { intervalText } from "../temporal/interval-output.js";
 import { arrayText, parseArray } from "./array-text.js";
 import { type Cell, packItems, unpackItems } from "./arrays.js";
+import { toName, toSingleByte } from "./characters.js";
 import { timeText } from "./datetime.js";
 import type { Encoding } from "./encodings.js";
 import { packInterval, unpackInterval } from "./interval.js";
@@ -133,8 +134,10 @@ export function fromText(text: string, type: SqlType, context: TextContext): Exc
       // Reading checks the range of the numbers and the depth.
       readJson(checkEscapes(checkJson(text)));
       return text;
-    case "bpchar":
-      return withoutPadding(text);
+    case "name":
+      return toName(text);
+    case "char":
+      return toSingleByte(text);
     case "bytea":
       return bytesFrom(text);
     case "uuid":
@@ -149,13 +152,6 @@ export function fromText(text: string, type: SqlType, context: TextContext): Exc
     default:
       return text;
   }
-}
-
-/** Trailing spaces are insignificant in `char(n)`, so its values have none. */
-function withoutPadding(text: string): string {
-  let end = text.length;
-  while (text[end - 1] === " ") end -= 1;
-  return text.slice(0, end);
 }
 
 function oidFrom(text: string, type: BaseType, context: TextContext): bigint {

@@ -96,9 +96,11 @@ const OF_OID = new Map<number, SqlType>(
   ]),
 );
 
-/** OIDs 0 (unspecified) and 705 give `unknown`, which leaves the type to inference. */
+export const UNKNOWN_OID = 705;
+
+/** OID 0 (unspecified) also gives `unknown`, which leaves the type to inference. */
 export function typeOfOid(oid: number): SqlType | undefined {
-  return oid === 0 || oid === 705 ? "unknown" : OF_OID.get(oid);
+  return oid === 0 || oid === UNKNOWN_OID ? "unknown" : OF_OID.get(oid);
 }
 
 export const categoryOf = (type: SqlType): string => typeInfo(type).category;
