@@ -107,6 +107,17 @@ describe("two regions of one node", () => {
     expect(rows).toEqual([]);
   });
 
+  it("SQ-23 * has a property that the other region has just added", async () => {
+    const { client } = await sqlClient(regions.node("eu1"), "ann", "");
+    const write = async (statement: string) => {
+      await ok("us1", "/query", "POST", { statement });
+      await regions.converged();
+      return (await client.query('SELECT * FROM "Item" LIMIT 1')).fields.map(({ name }) => name);
+    };
+    expect(await write("UNWIND range(1, 20) AS n CREATE (:Item {n: n})")).toEqual(["_id", "n"]);
+    expect(await write("MATCH (i:Item {n: 7}) SET i.rare = 1")).toEqual(["_id", "n", "rare"]);
+  });
+
   it("MR-30, MR-36 replicates writes between regions, and then goes idle (FC-113, FC-117)", async () => {
     await put("eu1", "x", { v: 1 });
     await put("us1", "y", { v: 2 });
