@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { changedSettings } from "./changed-settings.js";
 import { type LoadOptions, loadConfig } from "./load.js";
+import { PEER_SETTINGS } from "./no-effect.js";
 import { ConfigError, type Problem, renderProblems } from "./problem.js";
 import { renderConfig, shownValue } from "./render.js";
 import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
@@ -114,6 +115,7 @@ function read(name: SettingName, options: LoadOptions): unknown {
   for (const file of files) if (file !== name) others[file] = "f";
   if (name.startsWith("cluster.previous_secret")) others["cluster.secret"] = "x".repeat(16);
   if (name === "backup.restore_if_empty") others["backup.url"] = "file:///backup";
+  if (PEER_SETTINGS.includes(name)) others["cluster.mode"] ??= "standalone";
   if (name === "admin.advertise_addr") others["admin.addr"] = "127.0.0.1:7475";
   return loadConfig({ ...options, overrides: { ...others, ...options.overrides } }).values[name];
 }
@@ -547,6 +549,25 @@ describe("loadConfig", () => {
     expect(sentences({ ...both, NORNICDB_CLUSTER_PREVIOUS_SECRET_FILE: "/f" })).toContain(
       "keep one",
     );
+  });
+
+  it.each([
+    ["RAFT_PEERS", "n1:127.0.0.1:7701,n2:127.0.0.1:7702"],
+    ["RAFT_BOOTSTRAP", "once"],
+    ["RAFT_JOIN", "127.0.0.1:7701"],
+    ["RAFT_LEARNER", "true"],
+    ["HA_ROLE", "primary"],
+    ["HA_PEER_ADDR", "127.0.0.1:7701"],
+    ["HA_PEERS", "a:127.0.0.1:7701,b:127.0.0.1:7702"],
+    ["HA_ARBITER", "witness"],
+    ["HA_ARBITER_ADDR", "127.0.0.1:7701"],
+    ["REGION_ID", "eu"],
+    ["PRIMARY_REGION", "eu"],
+    ["REMOTE_REGIONS", "us:127.0.0.1:7701"],
+  ])("CF-36 refuses %s without a mode", (name, value) => {
+    const env = { [`NORNICDB_CLUSTER_${name}`]: value };
+    expect(sentences(env)).toContain(`${name}: is set, but NORNICDB_CLUSTER_MODE`);
+    expect(sentences({ ...env, NORNICDB_CLUSTER_MODE: "standalone" })).toBe("");
   });
 
   it("CF-26 warns once about a non-default setting that has no effect", () => {

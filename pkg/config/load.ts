@@ -4,7 +4,7 @@ import { sh } from "../base/shell.js";
 import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
-import { whyNoEffect } from "./no-effect.js";
+import { whyModeNeeded, whyNoEffect } from "./no-effect.js";
 import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.js";
 import { hasPlaceholder } from "./placeholders.js";
 import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.js";
@@ -114,7 +114,8 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
   for (const setting of sources.given.keys()) {
     const sentence = invalid.has(setting) ? undefined : whyNoEffect(setting, values);
     if (sentence === undefined) continue;
-    sources.warnings.push(about(setting, sentence));
+    const refusal = sources.given.has("cluster.mode") ? undefined : whyModeNeeded(setting, values);
+    (refusal ? sources.problems : sources.warnings).push(about(setting, refusal ?? sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
   if (!advertise && !noEntry && values["cluster.mode"] !== "standalone") {

@@ -1,5 +1,28 @@
 import { type SettingName, settingOf, type Values } from "./settings.js";
 
+/** CF-36: each says that the node is one of several, so it must not run alone by default. */
+export const PEER_SETTINGS: readonly SettingName[] = [
+  "cluster.ha.role",
+  "cluster.ha.peer_addr",
+  "cluster.ha.peers",
+  "cluster.ha.arbiter",
+  "cluster.ha.arbiter_addr",
+  "cluster.raft.bootstrap",
+  "cluster.raft.join",
+  "cluster.raft.learner",
+  "cluster.raft.peers",
+  "cluster.region_id",
+  "cluster.primary_region",
+  "cluster.remote_regions",
+];
+
+/** Returns why the start is refused, if a setting without effect needs a mode that was not given. */
+export function whyModeNeeded(name: SettingName, v: Values): string | undefined {
+  if (v.witness || !PEER_SETTINGS.includes(name)) return undefined;
+  const modes = settingOf(name).modes?.join(", ");
+  return `is set, but NORNICDB_CLUSTER_MODE (cluster.mode) is not, so this node would run alone; set the mode (${modes}), or set standalone to ignore this setting`;
+}
+
 /**
  * Returns a warning if the setting is set but has no effect, for example in the configured mode
  * (rule CF-26); otherwise undefined. A setting at its default value never gets a warning.

@@ -8,7 +8,6 @@ import {
   type Environment,
   type LoadedConfig,
   type LoadOptions,
-  nodeVariables,
   problemOf,
   renderProblems,
 } from "../../config/index.js";
@@ -24,20 +23,21 @@ import {
   strict,
   withMethods,
 } from "../../replication/options/rules.js";
-import { type Logger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
+import { type Logger, silentLogger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
 import { configForKind } from "../kinds/check-kind.js";
 import type { StateKind } from "../kinds/state-kind.js";
 import type { CreateReplicatorOptions } from "../replicator-options.js";
 import { checkDataDir } from "./check-data-dir.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
+import { checkUnreadEnvironment } from "./unread-environment.js";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
 export interface ConfigSources {
   /**
    * Usually `process.env`. Its `NORNICDB_` variables and the file named by `NORNICDB_CONFIG` are
-   * read as `nornicd` reads them. If omitted, the environment is ignored, and a warning lists the
-   * `NORNICDB_` variables that are set.
+   * read as `nornicd` reads them. If omitted, the environment is not read, and a variable that sets
+   * the mode, peers, data directory, backup or configuration file is an error.
    */
   readonly env?: Environment | undefined;
   /** The data directory; created if missing. Default: `NORNICDB_DATA_DIR`, then `./data`. */
@@ -116,6 +116,7 @@ export function readArguments<Own extends object>(
   const options = new OptionChecker<NodeArguments & Own>(rules, optionError).check(given, fallback);
   if (options.dataDir !== undefined) checkDataDir(options.dataDir, options.dataDir !== source);
   const logger = toLogger(options.logger) ?? fallback;
+  if (!options.config && !options.env) checkUnreadEnvironment(overridesOf(options), false, logger);
   return { ...options, logger, limits: withoutUndefined(LIMITS.check(options.limits, logger)) };
 }
 
@@ -180,7 +181,9 @@ const LOAD_OPTIONS = new OptionChecker<SettingsSources & ConfigSources>(
  */
 export function loadConfig(given: SettingsSources & Omit<ConfigSources, "env"> = {}): LoadedConfig {
   const options = LOAD_OPTIONS.check(given, warningLogger());
-  return loadSettings({ ...options, overrides: { ...overridesOf(options), ...options.overrides } });
+  const overrides = { ...overridesOf(options), ...options.overrides };
+  if (!options.env) checkUnreadEnvironment(overrides, options.file !== undefined, silentLogger);
+  return loadSettings({ ...options, overrides });
 }
 
 /** The origins of the settings are unknown for a configuration that the application has built. */
@@ -191,7 +194,9 @@ export type NodeConfig = Pick<LoadedConfig, "config"> & Partial<LoadedConfig>;
  * @throws ConfigError with every invalid setting
  */
 export function loadSources(given: NodeArguments): NodeConfig {
-  const loaded = given.config ? override(given.config, given) : load(given);
+  const loaded = given.config
+    ? override(given.config, given)
+    : loadSettings({ env: given.env ?? {}, overrides: overridesOf(given) });
   warnOfVolatileData(loaded, given.logger);
   if (!reportsWarnings(given)) return loaded;
   for (const problem of loaded.warnings ?? [])
@@ -216,15 +221,6 @@ function warnOfVolatileData({ config, origins }: NodeConfig, logger: Logger): vo
 /** An application that passes only the `config` of `loadConfig` has received the warnings. */
 function reportsWarnings({ config, warnings }: NodeArguments): boolean {
   return config === undefined || warnings !== undefined;
-}
-
-function load(given: NodeArguments): LoadedConfig {
-  const unread = given.env === undefined ? nodeVariables(process.env) : [];
-  if (unread.length > 0) {
-    const text = `${unread.join(", ")}: set but not read. Pass \`env: process.env\` to read the environment, or \`env: {}\` to ignore it`;
-    given.logger.log("warn", "environment_not_read", text);
-  }
-  return loadSettings({ env: given.env ?? {}, overrides: overridesOf(given) });
 }
 
 function override(config: Config, given: NodeArguments): NodeConfig {

@@ -127,8 +127,23 @@ describe("openGraph", () => {
     expect(existsSync(env.NORNICDB_DATA_DIR)).toBe(false);
   });
 
+  it.each([
+    ["NORNICDB_CLUSTER_MODE", "raft", { "cluster.mode": "standalone" }],
+    ["NORNICDB_CLUSTER_RAFT_JOIN", "127.0.0.1:7701", { "cluster.mode": "standalone" }],
+    ["NORNICDB_DATA_DIR", "elsewhere", { data_dir: "here" }],
+    ["NORNICDB_BACKUP_URL", "file:///elsewhere", { "backup.url": "file:///here" }],
+    ["NORNICDB_CONFIG", "nornicd.yaml", undefined],
+  ])("CF-37 without env, refuses to ignore %s", async (variable, value, settings) => {
+    vi.stubEnv(variable, value);
+    const refusal = new RegExp(`${variable}: set but not read.*env: process.env`);
+    await expect(openGraph()).rejects.toThrow(refusal);
+    await expect(openReplicator({})).rejects.toThrow(refusal);
+    expect(() => loadConfig()).toThrow(refusal);
+    expect(loadConfig(settings ? { settings } : { env: {} }).config.mode).toBe("standalone");
+  });
+
   it("without env, names the variables that it does not read, but not their values", async () => {
-    vi.stubEnv("NORNICDB_CLUSTER_MODE", "raft");
+    vi.stubEnv("NORNICDB_CLUSTER_MODE", "standalone");
     vi.stubEnv("NORNICDB_AUTH", "ann:secret-word");
     vi.stubEnv("NORNICDB_TOKEN", "of-a-client");
     const { logger, warnings } = recorder();
