@@ -22,6 +22,7 @@ import { MembershipCheckpoint } from "./membership/checkpoint.js";
 import { Discovery } from "./membership/discovery.js";
 import { DiskRenewal } from "./membership/disk-renewal.js";
 import { LearnerSetting } from "./membership/learner-setting.js";
+import { whyOnlyMember } from "./membership/lone-founder.js";
 import {
   encodeMemberSettings,
   MEMBER_SETTINGS_ACTION,
@@ -295,9 +296,12 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   }
 
   #probe(id: NodeId, address: string): Promise<string | undefined> | undefined {
-    const { kind, own, timing } = this.#deps;
+    const { kind, own, settings, timing } = this.#deps;
     const isNew = this.#leader === own.id && !memberIds(this.#membership()).includes(id);
-    if (kind === undefined || !isNew) return undefined;
+    if (!isNew) return undefined;
+    const refusal = whyOnlyMember(own.id, settings);
+    if (refusal !== undefined) return Promise.resolve(refusal);
+    if (kind === undefined) return undefined;
     // A joining node waits one call timeout for the whole command.
     return probeKind(this.#peers.prospect(id, address), kind, timing.callTimeoutMs / 2);
   }

@@ -3,6 +3,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { endsInLeaderEntry } from "../../replication/history/index.js";
 import { allMembers } from "../../replication/raft/core/membership.js";
 import { newestInLog } from "../../replication/raft/force-recovery.js";
+import { whyOnlyMember } from "../../replication/raft/membership/lone-founder.js";
 import { MembersFile } from "../../replication/raft/membership/members-file.js";
 import type { FileSystem } from "../../runtime/index.js";
 import type { LogView } from "../../wal/index.js";
@@ -42,6 +43,7 @@ export function checkModeChange(
     return;
   }
   checkKeepsPrimaryRegion({ raft, directory }, log, fileSystem);
+  checkListsPeers(raft, { directory, identity }, log, fileSystem);
   if (!isMember && log.last.index > 0)
     checkNonMember(raft, { directory, identity }, log, fileSystem);
 }
@@ -58,11 +60,33 @@ export function checkKeepsPrimaryRegion(
   fileSystem: FileSystem,
 ): void {
   if (raft?.region === undefined) return;
-  const newest = newestInLog(log) ?? new MembersFile(fileSystem, directory).read().configs.at(-1);
+  const newest = newestConfig(directory, log, fileSystem);
   if (!newest || allMembers(newest.membership).every(({ region }) => region === undefined)) return;
   const message = `${directory} belongs to a cluster with a primary region, and cannot become an active-active region`;
   const field = "NORNICDB_CLUSTER_PRIMARY_REGION";
   throw new ReplicationError("INVALID", message, { field, hint: "set it as on the other nodes" });
+}
+
+function newestConfig(directory: string, log: LogSummary, fileSystem: FileSystem) {
+  return newestInLog(log) ?? new MembersFile(fileSystem, directory).read().configs.at(-1);
+}
+
+/** RA-63: refuses the settings of a cluster of one on a member of a larger cluster. */
+function checkListsPeers(
+  { settings }: RaftSetup,
+  { directory, identity: { nodeId } }: Pick<NodeSetup, "directory" | "identity">,
+  log: LogSummary,
+  fileSystem: FileSystem,
+): void {
+  const refusal = whyOnlyMember(nodeId, settings);
+  const newest = refusal && newestConfig(directory, log, fileSystem);
+  const others = newest ? allMembers(newest.membership).filter(({ id }) => id !== nodeId) : [];
+  if (others.length === 0) return;
+  const listed = others.map(({ id, address }) => `${id}:${address}`).join(",");
+  throw new ReplicationError("INVALID", `the cluster has other members, but ${refusal}`, {
+    field: "NORNICDB_CLUSTER_RAFT_PEERS",
+    hint: `add ${listed} to it`,
+  });
 }
 
 /** Checks that a Raft node may bootstrap or join with entries that contain no membership. */

@@ -82,6 +82,20 @@ describe("bootstrap: once", () => {
     await expectWaiting(nodes, THREE, /^n4 has data/);
   });
 
+  it("RA-63 a founder without peers gets no further member, and no member loses its peers", async () => {
+    const nodes = new ConfiguredNodes();
+    const lone = { ...ONCE, RAFT_PEERS: peers(["n1"]) };
+    await nodes.start(["n1"], lone);
+    await nodes.write("first");
+    await nodes.start(["n2", "n3"], { RAFT_JOIN: "n1:7688" });
+    await expectWaiting(nodes, ["n2", "n3"], /not added: n1 .* second database.*raft\.peers/);
+    nodes.kill("n1");
+    await nodes.start(["n1"], ONCE);
+    await expectVoters(nodes, THREE);
+    nodes.kill("n1");
+    await expect(nodes.start(["n1"], lone)).rejects.toThrow(/has other members.*second database/);
+  });
+
   it("RA-44 refuses different peer lists", async () => {
     const nodes = new ConfiguredNodes();
     await nodes.start(["n1", "n2"], ONCE);
