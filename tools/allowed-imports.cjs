@@ -33,7 +33,7 @@ module.exports = {
   "pkg/transport": `runtime ${PORTS}`,
   "pkg/simulation": "runtime replication transport",
   "pkg/config": "replication/replicator",
-  "pkg/backup": "runtime replication",
+  "pkg/backup": "runtime runtime/node replication",
   "pkg/data-dir": "runtime runtime/node replication",
   "pkg/threads": "runtime runtime/node replication",
   "pkg/state-machine": "runtime runtime/node replication threads",

@@ -35,7 +35,7 @@ function buildProgram(): Command {
     .action(({ from }: { from?: string }, command: Command) =>
       serve(
         () => configFromCommand(command),
-        async (loaded, logger) => (await import("./sqlite.js")).startSqlite(loaded, logger, from),
+        async (...args) => (await import("./sqlite.js")).startSqlite(...args, from),
       ),
     );
   const config = program.command("config").description("shows and checks the settings");

@@ -47,7 +47,10 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
     digests: secretDigests(config),
     configFile: new ConfigFileCheck(config, systemClock),
   };
-  const server = await open(started, logger).catch((error: unknown) => {
+  const stopping = new AbortController();
+  void signalled.then(() => stopping.abort(new ReplicationError("SHUTTING_DOWN", "signalled")));
+  const server = await open(started, logger, stopping.signal).catch((error: unknown) => {
+    if (error instanceof ReplicationError && error.code === "SHUTTING_DOWN") return EXIT.ok;
     logger.log("error", "start_failed", describeError(error));
     recordStartFailure(config.dataDir, error);
     if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
@@ -162,10 +165,15 @@ function banner(server: RunningServer, config: Config): string {
  * Starts a database server or a witness, which arbitrates failover and stores no data. Each is
  * imported on demand, so that neither loads the other's code.
  */
-async function start({ config }: LoadedConfig, logger: Logger): Promise<RunningServer> {
+async function start(
+  { config }: LoadedConfig,
+  logger: Logger,
+  stopping: AbortSignal,
+): Promise<RunningServer> {
   if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
   return (await import("../../pkg/database/server/server.js")).startServer(config, logger, {
     ownsProcess: true,
+    stopping,
   });
 }
 

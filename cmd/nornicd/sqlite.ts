@@ -21,6 +21,7 @@ const UNUSED =
 export async function startSqlite(
   loaded: LoadedConfig,
   logger: Logger,
+  stopping: AbortSignal,
   from: string | undefined,
 ): Promise<RunningServer> {
   const config = configForKind(SQLITE_KIND, loaded.config);
@@ -33,6 +34,7 @@ export async function startSqlite(
     { from, baseline: undefined, migrations: [], transactions: {}, version: 1 },
     {
       logger,
+      stopping,
       onCreated: ({ replicator }) =>
         replicator.onEvent((event) => {
           if (event.kind === "state" && event.state === "failed")

@@ -43,7 +43,7 @@ export const FILES = {
   restoredFrom: "restored-from.json",
   /** Distinguishes an interrupted restore at start, which is repeated, from an operator's. */
   restoringAtStart: "restoring-at-start",
-  /** This empty node has left the restore at start to a peer, and must not bootstrap without it. */
+  /** The backup of this empty node may hold a database: the node may restore it, but not bootstrap. */
   restoreDeferred: "restore-deferred",
   /** The volume on which the backup directory was last seen. */
   backupVolume: "backup-volume.json",

@@ -33,7 +33,7 @@ import type { LocalAdmin } from "./local-admin.js";
 import { toHaSetup } from "./modes/ha-setup.js";
 import { toNodeSetup } from "./modes/node-setup.js";
 import { toWritePolicy } from "./modes/write-policy.js";
-import { type BeforeLog, NodeStartup } from "./node-startup.js";
+import { loadBackupCheck, NodeStartup } from "./node-startup.js";
 import type { NodeSystem } from "./node-system.js";
 import type { CreateReplicatorOptions } from "./replicator-options.js";
 import { WorkerChannel } from "./worker-channel.js";
@@ -44,7 +44,8 @@ export interface NodeOptions extends CreateReplicatorOptions {
   readonly gatePort?: MessagePort;
   readonly extendAdmin?: ExtendAdmin;
   readonly localAdmin?: LocalAdmin;
-  readonly beforeLog?: BeforeLog | undefined;
+  /** Ends a start that waits for the backup, for a caller that cannot close the node yet. */
+  readonly stopping?: AbortSignal | undefined;
   /** The caller has applied `backup.restore_if_empty` before it opened the state. */
   readonly isRestored?: boolean;
   readonly server?: {
@@ -63,6 +64,7 @@ const loadHost = once(() => import("./open-host.js"));
 export async function preloadModes(kind?: StateKind): Promise<void> {
   const { loadBackup, loadHaMode, loadRaftMode, loadSkipping } = await loadHost();
   await Promise.all([loadBackup(), kind?.commandRules?.load(), loadHaMode(), loadRaftMode()]);
+  await loadBackupCheck();
   await (await loadSkipping()).loadWithMembers();
 }
 
@@ -96,7 +98,8 @@ export function createReplicatorOn(
     hasServer: server !== undefined,
     extendAdmin: options.extendAdmin,
     localAdmin: options.localAdmin,
-    beforeLog: options.beforeLog,
+    stopping: options.stopping,
+    hasCheckedBackup: options.isRestored === true && config.backup.restoreIfEmpty === true,
   });
   const deps: ReplicatorDeps = {
     stateMachine,

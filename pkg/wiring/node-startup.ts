@@ -1,11 +1,15 @@
 import type { AdminListener, ExtendAdmin } from "../admin/admin-listener.js";
 import type { History } from "../admin/monitoring/history.js";
-import { closeAllInOrder } from "../base/index.js";
+import { closeAllInOrder, once } from "../base/index.js";
 import type { Config } from "../config/index.js";
 import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
 import { PENDING_RESTORE } from "../data-dir/layout.js";
 import { describeFailure } from "../replication/client/node-host.js";
-import { fileProblemsOf, reportStateProblems } from "../replication/client/state-problems.js";
+import {
+  fileProblemsOf,
+  reportStateProblems,
+  startObstacles,
+} from "../replication/client/state-problems.js";
 import { FILE_PROBLEMS_TOPIC } from "../replication/diagnostics.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
@@ -25,8 +29,10 @@ import {
   watchSecretFiles,
 } from "./settings/secret-files.js";
 
-/** Delays or refuses the start of a node. It must end when the node is stopped, which aborts the signal. */
-export type BeforeLog = (signal: AbortSignal) => Promise<void>;
+export const loadBackupCheck = once(() => import("./restore/backup-check.js"));
+
+/** A log grows by a few entries for each start or election, so a longer one has writes. */
+const UNUSED_ENTRIES_MAX = 1_000;
 
 interface StartupDeps {
   readonly system: NodeSystem;
@@ -38,7 +44,9 @@ interface StartupDeps {
   readonly hasServer: boolean;
   readonly extendAdmin: ExtendAdmin | undefined;
   readonly localAdmin: LocalAdmin | undefined;
-  readonly beforeLog: BeforeLog | undefined;
+  /** The caller has asked the backup, before it restored at start. */
+  readonly hasCheckedBackup: boolean;
+  readonly stopping: AbortSignal | undefined;
 }
 
 /** The steps of `Replicator.start` before the log opens: identity, admin listener, staged restore. */
@@ -136,7 +144,7 @@ export class NodeStartup {
     checkStateKind(config, kind, system.fileSystem);
     const restores = config.backup.restoreIfEmpty === true;
     if (restores) {
-      await this.#deps.beforeLog?.(this.#stopping.signal);
+      await this.#checkBackup(replicator);
       const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
       await stageRestoreIfEmpty(config, kind, stateMachine, logger, system);
     }
@@ -160,7 +168,7 @@ export class NodeStartup {
       );
     }
     // A restore changes the identity, and so precedes the listener, which otherwise explains the wait.
-    if (!restores) await this.#deps.beforeLog?.(this.#stopping.signal);
+    if (!restores) await this.#checkBackup(replicator);
     if (
       Object.values(PENDING_RESTORE).some((name) =>
         system.fileSystem.exists(`${replicationDir}/${name}`),
@@ -170,6 +178,21 @@ export class NodeStartup {
       await completeRestore({ ...system, replicationDir, identity, kind, stateMachine, logger });
     }
     return identity;
+  }
+
+  async #checkBackup(replicator: ReplicatorClient): Promise<void> {
+    const { config, stateMachine, hasCheckedBackup } = this.#deps;
+    if (config.backup.url === null || hasCheckedBackup || stateMachine.lost !== undefined) return;
+    const { index: appliedIndex } = await stateMachine.getWALPosition();
+    if (appliedIndex > UNUSED_ENTRIES_MAX) return;
+    const { checkBackup } = await loadBackupCheck();
+    const onWaiting = (reason: string): void => void startObstacles.set(replicator, reason);
+    const signal = AbortSignal.any([this.#stopping.signal, this.#deps.stopping ?? []].flat());
+    try {
+      await checkBackup({ ...this.#deps, appliedIndex, signal, onWaiting });
+    } finally {
+      startObstacles.delete(replicator);
+    }
   }
 
   async #openAdmin(

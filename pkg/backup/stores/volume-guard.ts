@@ -1,6 +1,8 @@
 import { opendir, readFile, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { isMountPoint } from "../../runtime/node/volume.js";
 import { BackupError } from "../errors.js";
+import { expectedMounts } from "./expected-mounts.js";
 
 /** Where a node remembers the volume of its backup directory. */
 export interface VolumeRecord {
@@ -19,12 +21,14 @@ interface Volume {
 
 /**
  * BK-19: tells a backup directory that is new or was deleted from one whose volume is not mounted.
- * Device numbers change between mounts, so the record holds none.
+ * The record is lost with the node's disk, so the machine's list of mounts counts too. Device numbers
+ * change between mounts, so the record holds none.
  */
 export class VolumeGuard {
   readonly #root: string;
   readonly #record: VolumeRecord;
   #seen: Volume | undefined;
+  #expected: readonly string[] | undefined;
 
   constructor(root: string, record: VolumeRecord) {
     this.#root = root;
@@ -35,6 +39,13 @@ export class VolumeGuard {
   async check(): Promise<void> {
     const root = this.#root;
     const content = await contentOf(root);
+    this.#expected ??= await expectedMounts(root);
+    const absent = this.#expected.find((point) => !isMountPoint(point));
+    if (absent !== undefined)
+      throw unmounted(
+        `nothing is mounted at ${absent}`,
+        "remove its entry in /etc/fstab or its mount unit, and restart the node",
+      );
     if (content === "present") return this.remember();
     const parentInode = await inodeOf(dirname(root));
     const known = this.#seen ?? (await this.#read());

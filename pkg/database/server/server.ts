@@ -66,6 +66,8 @@ export interface RunningServer {
 export interface ServerOptions extends BoltOptions, Omit<CreateReplicatorOptions, "logger"> {
   /** The process runs only this node, whose memory budget then covers all of it. */
   readonly ownsProcess?: boolean | undefined;
+  /** Ends a start that waits for the backup. */
+  readonly stopping?: AbortSignal | undefined;
 }
 
 /** @throws if a component fails to start, after closing those that had started */
@@ -88,6 +90,7 @@ export async function startServer(
     network: options.network,
     metrics: options.metrics,
     limits: options.limits,
+    stopping: options.stopping,
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
     checkCredentials: () => checkCredentials(loaded),
   });

@@ -37,8 +37,10 @@ export async function prepareNode(
 ): Promise<PreparedNode> {
   checkThreadPrograms(loaded);
   return openNode(loaded, { ...options, logger: parent }, async (system, onClosed) => {
-    if (loaded.backup.restoreIfEmpty === true)
-      await (await import("./restore-if-empty.js")).restoreIfEmpty(loaded, parent, system);
+    if (loaded.backup.restoreIfEmpty === true) {
+      const { restoreIfEmpty } = await import("./restore-if-empty.js");
+      await restoreIfEmpty(loaded, parent, system, options.stopping);
+    }
     const bindsClusterPort = options.network === undefined;
     const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };

@@ -10,6 +10,7 @@ import { fileStamp } from "../../replication/set-aside/inventory.js";
 import type { Logger } from "../../runtime/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import type { NodeSystem } from "../../wiring/node-system.js";
+import { checkBackup } from "../../wiring/restore/backup-check.js";
 import { awaitFounding, isRestoreDeferred } from "../../wiring/restore/empty-cluster.js";
 import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.js";
 import { stageNode } from "./stage-node.js";
@@ -23,6 +24,7 @@ export async function restoreIfEmpty(
   config: Config,
   logger: Logger,
   system: NodeSystem,
+  signal?: AbortSignal,
 ): Promise<void> {
   const { fileSystem } = system;
   const directories = directoriesIn(config);
@@ -34,6 +36,7 @@ export async function restoreIfEmpty(
     ![databaseFile(directories), walDirectory(directories)].some(existsSync) ||
     isRestoreDeferred(config, fileSystem);
   const isDue = target.isInterrupted() ? existsSync(intent) : isEmpty;
+  if (isDue) await checkBackup({ config, system, logger, appliedIndex: 0, signal });
   const founding = isDue ? await awaitFounding(config, system, logger) : undefined;
   if (founding !== undefined) {
     await withBackup(config, async (repository) => {

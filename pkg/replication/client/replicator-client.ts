@@ -70,7 +70,7 @@ import { lacksWrite, PendingWrites } from "./pending-writes.js";
 import { retryUntilDeadline } from "./read-retries.js";
 import { RequestRounds } from "./request-rounds.js";
 import { SharedBarriers } from "./shared-barriers.js";
-import { stateProblemsOf } from "./state-problems.js";
+import { startObstacles, stateProblemsOf } from "./state-problems.js";
 import { WriteBatcher } from "./write-batcher.js";
 import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
 
@@ -540,7 +540,8 @@ export class ReplicatorClient implements Replicator {
     }
     if (this.#health === undefined) {
       if (this.#phase !== "starting" || this.#failure) throw this.#refusal() ?? starting();
-      throw starting(stateProblemsOf(this).find(({ severity }) => severity === "critical")?.cause);
+      const critical = stateProblemsOf(this).find(({ severity }) => severity === "critical");
+      throw starting(startObstacles.get(this) ?? critical?.cause);
     }
     return withProblems(this.#health, stateProblemsOf(this));
   }

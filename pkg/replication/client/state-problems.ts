@@ -5,6 +5,9 @@ export type ProblemSource = () => readonly HealthProblem[];
 /** Kept beside the replicator, because a method would become part of its public interface. */
 const sources = new WeakMap<object, readonly ProblemSource[]>();
 
+/** What the start of a replicator waits for, before its node exists and can report it. */
+export const startObstacles = new WeakMap<object, string>();
+
 /** Adds the problems of a component in this thread to each health report of its replicator. */
 export function reportStateProblems(replicator: object, source: ProblemSource): void {
   sources.set(replicator, [...(sources.get(replicator) ?? []), source]);

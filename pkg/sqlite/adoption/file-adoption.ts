@@ -21,22 +21,8 @@ import { createEmptyFile, markerOf, PathGuard } from "./guard/path-guard.js";
 import { agreeOnSource } from "./source-agreement.js";
 import { NO_SOURCE } from "./source-survey.js";
 
-export type BackupVerdict =
-  | { readonly kind: "allowed" }
-  | { readonly kind: "waiting"; readonly reason: string; readonly retryMs: number }
-  | { readonly kind: "refused"; readonly reason: string };
-
-/** AF-4: keeps a new database from taking the place of the one in its backup. */
-export interface BackupCheck {
-  /** Why the node does not start yet. */
-  readonly pendingStart: string | undefined;
-  /** @param history - the id of the new database, which may have begun to write the backup */
-  beforeCreate(history: string | undefined): Promise<BackupVerdict>;
-}
-
 interface FileAdoptionDeps extends AdoptionDeps {
-  /** Undefined if there is no backup. */
-  readonly backupCheck?: BackupCheck | undefined;
+  readonly hasBackup?: boolean;
 }
 
 /**
@@ -46,7 +32,6 @@ interface FileAdoptionDeps extends AdoptionDeps {
 export class FileAdoption extends Adoption {
   readonly #file: string;
   readonly #guard: PathGuard;
-  readonly #backupCheck: BackupCheck | undefined;
   /** Why no database may start from this member's path. It can still join one that exists. */
   #unguardable: string | undefined;
   #wasCreatedByCommand = false;
@@ -61,13 +46,12 @@ export class FileAdoption extends Adoption {
     super(deps);
     const { definition, machine, logger } = deps;
     this.#file = definition.from as string;
-    this.#backupCheck = deps.backupCheck;
     this.#guard = new PathGuard({
       file: this.#file,
       dataDir: dirname(dirname(machine.file)),
       isTrial: definition.isTrial === true,
       isSupervised: definition.isSupervised === true,
-      hasBackup: deps.backupCheck !== undefined,
+      hasBackup: deps.hasBackup === true,
       logger,
       level: () => machine.format().level,
       hasTables: () => this.#hasTables,
@@ -261,28 +245,16 @@ export class FileAdoption extends Adoption {
   async #tryToStart(): Promise<void> {
     const { replicator, timers, read, commit, onWaiting } = this.deps;
     this.checkRefusal();
-    // The first barrier gives this node the membership. The second shows whether a reported marker,
-    // or the backup's content, comes from this cluster's own adoption.
+    // The first barrier gives this node the membership. The second shows whether a reported marker
+    // comes from this cluster's own adoption.
     await replicator.read("QUORUM");
     if (!(await read(isNew))) return;
     if (this.#unguardable !== undefined) return this.survey.refuse(this.#unguardable, "INVALID");
     const agreement = agreeOnSource(await this.survey.collect());
     const isSender = agreement.kind === "adopt" && agreement.sender === replicator.nodeId();
-    const backup =
-      isSender || agreement.kind === "empty"
-        ? await this.#backupCheck?.beforeCreate(await this.#historyId())
-        : undefined;
     await replicator.read("QUORUM");
     if (!(await read(isNew))) return;
     if (agreement.kind === "refused") return this.survey.refuse(agreement.reason);
-    // An adoption that has begun has passed this check, and the backup may hold its chunks.
-    if ((await read(readMetadata)).upload === null) {
-      if (backup?.kind === "refused") return this.survey.refuse(backup.reason);
-      if (backup?.kind === "waiting") {
-        onWaiting(backup.reason);
-        return delay(timers, backup.retryMs);
-      }
-    }
     if (agreement.kind === "empty") return commit(["declare", STARTED_EMPTY, [], false]);
     if (isSender && this.source) {
       onWaiting(`${this.#file} is being adopted`);

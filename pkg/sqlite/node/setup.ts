@@ -1,4 +1,5 @@
 import type { AnyReplicator } from "../../replication/client/index.js";
+import { startObstacles } from "../../replication/client/state-problems.js";
 import {
   ACTIVATE_BACKUP_ACTION,
   STATE_MODIFIED_ACTION,
@@ -8,7 +9,7 @@ import type { Logger } from "../../runtime/index.js";
 import { type Clock, delay, type Timers } from "../../runtime/time.js";
 import { settleVersion } from "../../state-machine/versions.js";
 import { Adoption } from "../adoption/adoption.js";
-import { type BackupCheck, FileAdoption } from "../adoption/file-adoption.js";
+import { FileAdoption } from "../adoption/file-adoption.js";
 import { type CheckedDefinition, migrationError } from "../api/definition.js";
 import type { Connection } from "../file/connection.js";
 import { appliedMigrations, readMetadata } from "../file/metadata.js";
@@ -28,7 +29,7 @@ export interface SetupDeps {
   readonly machine: SqliteMachine;
   readonly sender: Sender;
   readonly definition: CheckedDefinition;
-  readonly backupCheck?: BackupCheck | undefined;
+  readonly hasBackup?: boolean;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly logger: Logger;
@@ -60,7 +61,7 @@ export class Setup {
 
   /** Why the setup has not finished. */
   get reason(): string {
-    return this.#deps.backupCheck?.pendingStart ?? this.#reason;
+    return startObstacles.get(this.#deps.replicator) ?? this.#reason;
   }
 
   /** The checks that need no cluster. Call once the node has started, which may restore it. */

@@ -62,7 +62,7 @@ import { changeCodec } from "./changes.js";
 import { ReaderPermit, type ReadPass } from "./reader-permit.js";
 import { Setup, type SetupDeps } from "./setup.js";
 
-export interface SqliteNodeDeps extends RuntimeDeps, Pick<SetupDeps, "backupCheck"> {
+export interface SqliteNodeDeps extends RuntimeDeps, Pick<SetupDeps, "hasBackup"> {
   readonly replicator: AnyReplicator;
   readonly machine: SqliteMachine;
   readonly definition: CheckedDefinition;

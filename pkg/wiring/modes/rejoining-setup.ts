@@ -24,10 +24,12 @@ export async function toRejoiningSetup(
   }
   if (!isLogEmpty) await removeFile(fileSystem, join(directory, FILES.rejoining));
   const deferred = join(directory, FILES.restoreDeferred);
-  if (raft !== undefined && fileSystem.exists(deferred)) {
-    if (isLogEmpty && setup.backup?.restoresIfEmpty)
-      return { ...setup, raft: { ...raft, settings: { ...raft.settings, awaitsRestore: true } } };
-    await removeFile(fileSystem, deferred);
+  if (fileSystem.exists(deferred)) {
+    if (!isLogEmpty || setup.backup === undefined) await removeFile(fileSystem, deferred);
+    else if (raft?.settings.bootstrap) {
+      const settings = { ...raft.settings, bootstrapOnce: true, awaitsRestore: true };
+      return { ...setup, raft: { ...raft, settings } };
+    }
   }
   if (!fileSystem.exists(join(directory, FILES.rejoining))) return setup;
   logger.log("info", "rejoining", "Rejoining: waiting for the data of the other nodes");

@@ -6,33 +6,36 @@ import { fileURLToPath } from "node:url";
 import { isBlank } from "../../backup/catalog.js";
 import { BackupError, describeFailure } from "../../backup/errors.js";
 import { Repository } from "../../backup/repository.js";
-import { openStore, type StoreLocation } from "../../backup/stores/open-store.js";
+import { openStore } from "../../backup/stores/open-store.js";
 import type { Config } from "../../config/index.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemTimers } from "../../runtime/node/time.js";
 import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
+import type { NodeSystem } from "../node-system.js";
 
 export type BackupContent =
   | { readonly kind: "empty" }
   | { readonly kind: "database" | "unreachable"; readonly description: string };
 
 /**
- * @param ownHistory - the id of a database that does not count
+ * @param ownOrigin - the id of the node's database; a backup that has its writes counts as empty
  * @throws ReplicationError `INVALID` if a secret is missing or unreadable
  */
-export async function examineBackup(config: Config, ownHistory?: string): Promise<BackupContent> {
+export async function examineBackup(
+  config: Config,
+  system: NodeSystem,
+  ownOrigin: string | undefined,
+): Promise<BackupContent> {
   const url = backupUrlOf(config, config.backup.url ?? "");
   const { location, encryptionKey } = toBackupAccess(config, url);
   const s3 = location.s3 && { ...location.s3, failsFast: true };
-  const store = await openStore({ ...location, s3 }, systemTimers, systemRandom);
+  const { backupStore, timers, random } = system;
+  const store = backupStore ?? (await openStore({ ...location, s3 }, timers, random));
   try {
-    requireVolume(location);
-    const { histories } = await new Repository(store, encryptionKey, systemRandom).catalog();
-    const other = histories.find(
-      (one) => !isBlank(one) && (ownHistory === undefined || one.log.origin?.id !== ownHistory),
-    );
-    if (other === undefined) return { kind: "empty" };
-    const time = new Date(other.end.timeMs).toISOString();
+    if (backupStore === undefined) requireVolume(config);
+    const { histories } = await new Repository(store, encryptionKey, random).catalog();
+    const used = histories.filter((one) => !isBlank(one));
+    const isOwn = ownOrigin !== undefined && used.some(({ log }) => log.origin?.id === ownOrigin);
+    if (used[0] === undefined || isOwn) return { kind: "empty" };
+    const time = new Date(used[0].end.timeMs).toISOString();
     return {
       kind: "database",
       description: `the backup at ${url} holds a database, up to ${time}`,
@@ -40,9 +43,10 @@ export async function examineBackup(config: Config, ownHistory?: string): Promis
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
     const description = `the backup at ${url} may hold a database, and cannot be read: ${describeFailure(error)}`;
-    return { kind: "unreachable", description };
+    // Waiting does not correct a wrong key or a corrupt object.
+    return { kind: error.code === "BACKUP_UNAVAILABLE" ? "unreachable" : "database", description };
   } finally {
-    store.close();
+    if (backupStore === undefined) store.close();
   }
 }
 
@@ -50,8 +54,8 @@ export async function examineBackup(config: Config, ownHistory?: string): Promis
  * A directory store lists a volume that is not mounted as empty.
  * @throws BackupError `BACKUP_UNAVAILABLE`
  */
-export function requireVolume({ url, s3 }: StoreLocation): void {
-  const parent = s3 === undefined ? dirname(fileURLToPath(url)) : undefined;
+export function requireVolume({ backup: { url } }: Config): void {
+  const parent = url?.startsWith("file:") ? dirname(fileURLToPath(url)) : undefined;
   if (parent === undefined || existsSync(parent)) return;
   const hint = "mount the backup's volume, or create the directory for a first start";
   throw new BackupError("BACKUP_UNAVAILABLE", `${parent} does not exist`, hint);

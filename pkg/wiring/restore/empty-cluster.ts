@@ -31,8 +31,8 @@ const ROUND_MS = 500;
 /** A member blocks a host that presents a wrong secret more often. */
 const REFUSED_ROUND_MS = 5_000;
 const WAIT_MS_MAX = 300_000;
-/** How long a node waits to learn whether a peer with a lower id bootstraps. */
-const FOUNDER_WAIT_MS = 30_000;
+/** How long a node waits to learn whether it is the founder. */
+export const FOUNDER_WAIT_MS = 30_000;
 
 /** The membership with which a restored Raft node starts. */
 type Founding = Pick<ReplicationOptions, "voterAddress" | "learners">;
@@ -96,28 +96,38 @@ export async function awaitFounding(
   throw new ReplicationError("NO_LEADER", message, { hint: "start all nodes together" });
 }
 
-export type Role =
+type Role = { readonly retryMs: number } & (
   | { readonly kind: "founder" | "joiner" }
+  /** A peer has a leader or data, so a cluster exists. */
+  | { readonly kind: "member"; readonly hasWrites: boolean }
   /** The peers that respond are empty, but not all do. */
-  | { readonly kind: "unknown"; readonly reason: string; readonly retryMs: number };
+  | { readonly kind: "unknown"; readonly reason: string }
+);
 
 /** One round of `awaitFounding`: whether this empty node is the one that would start a new cluster. */
 export async function surveyRole(config: Config, system: NodeSystem): Promise<Role> {
-  if (!mayBootstrap(config)) return { kind: "joiner" };
   const reports = await surveyPeers(config, system);
-  const decision = decide(config, reports);
-  if (decision.kind === "restore") return { kind: "founder" };
+  const retryMs = pauseAfter(reports);
   const responses = reports.filter((one) => "health" in one);
+  const inCluster = responses.filter((one) => one.health.mode === config.mode && hasData(one));
+  if (inCluster.length > 0) {
+    const hasWrites = inCluster.some(({ log }) => log?.lastWrite !== 0);
+    return { kind: "member", hasWrites, retryMs };
+  }
+  const decision = decide(config, reports);
+  if (decision.kind === "restore") return { kind: "founder", retryMs };
   if (decision.kind !== "wait" || obstaclesOf(config, responses).length > 0)
-    return { kind: "joiner" };
-  return { kind: "unknown", reason: decision.reason, retryMs: pauseAfter(reports) };
+    return { kind: "joiner", retryMs };
+  return { kind: "unknown", reason: decision.reason, retryMs };
 }
 
-function mayBootstrap(config: Config): boolean {
-  const { mode, raft, ha } = config;
-  return isOneRaftGroup(config)
-    ? Boolean(raft.bootstrap)
-    : mode !== "ha_standby" || ha.role === "primary";
+function hasData({ health, report }: MemberResponse): boolean {
+  if (health.mode === "ha_standby") return health.lastIndex > 0;
+  return health.leaderId !== null || report?.state === "data";
+}
+
+export function mayBootstrap({ mode, raft, ha }: Config): boolean {
+  return mode === "standalone" || (mode === "ha_standby" ? ha.role === "primary" : raft.bootstrap);
 }
 
 function surveyPeers(config: Config, system: NodeSystem): Promise<readonly MemberReport[]> {
@@ -130,7 +140,7 @@ function pauseAfter(reports: readonly MemberReport[]): number {
   return reports.some((one) => "error" in one && one.isRefusal) ? REFUSED_ROUND_MS : ROUND_MS;
 }
 
-/** Whether an earlier start left the restore to another node, and has received no entry since. */
+/** Whether the node has started empty beside its backup, and has received no entry since. */
 export function isRestoreDeferred(config: Config, fileSystem: FileSystem): boolean {
   if (!fileSystem.exists(join(config.cluster.dataDir, FILES.restoreDeferred))) return false;
   return readLog({ fileSystem, directory: walDirectory(directoriesIn(config)) }).last.index === 0;
@@ -153,7 +163,7 @@ function decide(config: Config, reports: readonly MemberReport[]): Decision {
   const obstacles = obstaclesOf(config, responses);
   const reason = [...failures.map(({ error }) => error), ...obstacles].join("; ");
   if (reason === "") return { kind: "restore" };
-  if (!isOneRaftGroup(config)) return { kind: "wait", reason, mayFound: false };
+  if (config.mode === "ha_standby") return { kind: "wait", reason, mayFound: false };
   const lower = failures.filter(({ seed }) => (seed.id ?? self) < self);
   const mayFound = obstacles.length === 0 && !lower.some(waitsToRestore);
   return { kind: lower.length > 0 ? "defer" : "wait", reason, mayFound };

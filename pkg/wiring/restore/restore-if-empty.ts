@@ -83,7 +83,7 @@ export async function withBackup(
   const { location, encryptionKey } = toBackupAccess(config, url);
   const store = await openStore(location, systemTimers, systemRandom);
   try {
-    requireVolume(location);
+    requireVolume(config);
     await use(new Repository(store, encryptionKey, systemRandom));
   } catch (cause) {
     if (!(cause instanceof BackupError)) throw cause;

@@ -72,8 +72,27 @@ export const bootstrapFromBackup: Guarantee = {
   },
 };
 
+const NEW_DATABASE = /no new database was started.*holds a database/;
+
 export const backup: readonly Guarantee[] = [
   bootstrapFromBackup,
+  {
+    title: "BK-31 an emptied deployment starts no database beside its backup, and can restore it",
+    setup: BACKED_UP,
+    async run(cluster) {
+      const [founder, ...others] = cluster.members as [TestNode, ...TestNode[]];
+      await writeAndArchive(cluster);
+      await loseDisks(cluster.members);
+      const starts = others.map((node) => node.start());
+      for (const _ of ["first start", "restart"])
+        await expect(founder.start()).rejects.toThrow(NEW_DATABASE);
+      await founder.ctl("restore", "--force");
+      if (RAFT_MODES.includes(cluster.mode)) await founder.ctl("recover", "--yes");
+      await Promise.all([founder.start(), ...starts]);
+      await cluster.converge();
+      await writeAndArchive(cluster);
+    },
+  },
   {
     title: "a snapshot from the library or from nornicctl holds every acknowledged write",
     setup: THREADED,
@@ -153,6 +172,10 @@ export const backup: readonly Guarantee[] = [
       const model: Record<string, string> = {};
       for (const key of ["first", "second", "third"]) {
         const node = cluster.newNode(settings);
+        if (key === "second") {
+          const start = node.start({ NORNICDB_BACKUP_RESTORE_IF_EMPTY: "false" });
+          await expect(start).rejects.toThrow(NEW_DATABASE);
+        }
         await node.start();
         expect(await node.read()).toEqual(model);
         await node.put(key, "1");

@@ -121,8 +121,15 @@ export class Machines {
       ["/etc/nornic", this.settingsOf(id)],
       ["/var/lib/nornic", this.dataOf(id)],
       ["/var/lib/app", path.join(this.#folder, id, "app")],
-      ["/var/backups", this.#backups],
+      ...this.#backupPaths,
       ...this.#addresses,
+    ];
+  }
+
+  get #backupPaths(): (readonly [string, string])[] {
+    return [
+      ["/mnt/backups/nornic/main", path.join(this.#backups, "main")],
+      ["/var/backups", this.#backups],
     ];
   }
 
@@ -166,9 +173,7 @@ export class Machines {
     // Keeps commands such as `doctor` from using the default ports of the test host.
     const environment = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", NORNICDB_BOLT_ENABLED: "false" };
     if (where === undefined) {
-      return [
-        { environment, substitutions: [["/var/backups", this.#backups], ...this.#addresses] },
-      ];
+      return [{ environment, substitutions: [...this.#backupPaths, ...this.#addresses] }];
     }
     const named = where.includes("each node") ? this.#ids : where.match(/\w+/g);
     const { port } = this.#manager.address() as AddressInfo;

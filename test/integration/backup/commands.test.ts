@@ -239,12 +239,11 @@ describe("the backup of a node that was stopped cleanly", () => {
       ["restore", "--data-dir", at("rolled-back"), "--at", times[1] as string],
       environment,
     );
-    for (const name of ["rolled-back", "wiped"]) {
-      const node = await start(name, environment);
-      await put(node, "later");
-      await node.kill("SIGTERM");
-      expect(await restoredNodes(shared)).toBe(11);
-    }
+    const node = await start("rolled-back", environment);
+    await put(node, "later");
+    await node.kill("SIGTERM");
+    await expect(start("wiped", environment)).rejects.toThrow("no new database was started");
+    expect(await restoredNodes(shared)).toBe(11);
     expect(await restoredNodes([...shared, "--at", times[2] as string])).toBe(5);
     const { histories } = await json(["backup", "list", ...shared]);
     expect(histories).toMatchObject([{ current: true }, { current: false }]);

@@ -1,4 +1,14 @@
-import { existsSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -14,7 +24,7 @@ import { nodeSystem } from "../../../pkg/wiring/node-system.js";
 import { backupStatus, untilArchived } from "../../harness/backup-rounds.js";
 import { directoryHashes } from "../../harness/directory-hashes.js";
 import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { NORNICD, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { untilOk } from "../../harness/readiness.js";
 import { buildReleased } from "../../harness/released.js";
@@ -77,13 +87,14 @@ it("BK-8 another cluster leaves the backup untouched until the command that its 
   const backup = backupAt("owned");
   await writeOnce("owner", "a", backup);
   const before = directoryHashes(at("owned"));
+  const cluster = { NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" };
+  await writeOnce("other", "x", cluster);
   const other = await start("other", {
     ...backup,
-    NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other",
+    ...cluster,
     NORNICDB_BACKUP_RETENTION: "2s",
     NORNICDB_BACKUP_SNAPSHOT_INTERVAL: "1s",
   });
-  await put(other, "x");
   await untilFailing(other);
   const status = () => run(["status", "--endpoint", other.url]);
   const { exit, out } = await status();
@@ -135,10 +146,7 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
     });
   await (await open("first")).close();
   expect(await idsIn(at("first"))).toBe("a");
-  writeFileSync(at("file"), "");
   for (const [more, message] of [
-    [backupAt("unmounted/backup"), "does not exist"],
-    [backupAt("file"), "ENOTDIR"],
     [{ NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) }, "is not encrypted"],
     [{ NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" }, "belongs to cluster nornicdb"],
     [{ NORNICDB_CLUSTER_MODE: "multi_region" }, "NORNICDB_BACKUP_RESTORE_IF_EMPTY"],
@@ -159,6 +167,48 @@ it("BK-12 an empty node restores its backup at start, or does not start", async 
   }
   expect(renames).toBeGreaterThan(5);
 });
+
+it("BK-31 a graph that has run without writes is refused beside a backup too", async () => {
+  const backup = backupAt("added");
+  await writeOnce("writer", "a", backup);
+  const open = (env: Settings) => openReplicator({ dataDir: at("unused"), env });
+  const single = { NORNICDB_CLUSTER_THREADS: "single" };
+  await (await open(single)).close();
+  await expect(open({ ...single, ...backup })).rejects.toThrow("no new database was started");
+});
+
+it.for(["false", "true"])(
+  "BK-19 BK-31 an empty node waits for a volume of /etc/fstab, and can be stopped (restore: %s)",
+  requires("namespaces"),
+  async (restores) => {
+    const mount = mkdtempSync(at("mount point-"));
+    const table = `${mount}.fstab`;
+    writeFileSync(table, `# comment\ntmpfs ${mount.replace(" ", "\\040")} tmpfs nofail 0 0\n`);
+    const script = `mount --bind "$0" /etc/fstab && exec "$@"`;
+    const args = ["--mount", "sh", "-c", script, table, process.execPath, NORNICD];
+    const env = {
+      PATH: process.env.PATH,
+      NORNICDB_DATA_DIR: `${mount}.data`,
+      NORNICDB_HTTP_ADDR: "127.0.0.1:0",
+      NORNICDB_BOLT_ENABLED: "false",
+      NORNICDB_BACKUP_URL: pathToFileURL(mount).href,
+      NORNICDB_BACKUP_RESTORE_IF_EMPTY: restores,
+    };
+    const node = spawn("unshare", args, { env });
+    onTestFinished(() => void node.kill("SIGKILL"));
+    let output = "";
+    for (const stream of [node.stdout, node.stderr]) stream.on("data", (text) => (output += text));
+    const prints = (text: string) => expect.poll(() => output, { timeout: 30_000 }).toContain(text);
+    await prints(`nothing is mounted at ${mount}`);
+    if (restores === "true") {
+      execFileSync("nsenter", [`--mount=/proc/${node.pid}/ns/mnt`, "mount", mount]);
+      await prints("listening");
+    }
+    node.kill("SIGTERM");
+    expect(await once(node, "exit"), output).toEqual([0, null]);
+    expect(readdirSync(mount)).toEqual([]);
+  },
+);
 
 it("BK-27 nornicd exits with an error if its replacement would lack a write", async () => {
   const env = { ...backupAt("unwritable"), NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
@@ -200,7 +250,7 @@ it("BK-8 20ce6cc and this version continue each other's backup", {
   const directory = ["--data-dir", at("node")];
   await writeOnce("node", "a", backup, program);
   await releasedCtl("snapshot", "save", "--offline", at("old.snap"), ...directory);
-  await writeOnce("emptied", "x", backup);
+  await expect(start("emptied", backup)).rejects.toThrow("no new database was started");
   await writeOnce("node", "b", backup);
   await (await start("node", backup)).kill("SIGTERM");
   await writeOnce("node", "c", backup, program);

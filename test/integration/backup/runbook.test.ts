@@ -76,6 +76,7 @@ it(
       [`--before ${SHOWN_POSITION}`, `--before ${position}`],
       [`\n${SHOWN_POSITION}  `, `\n${position}  `],
       ["10000 nodes, 19999 relationships", `${COUNT} nodes, ${2 * COUNT - 1} relationships`],
+      ["/mnt/backups/nornic/main", `${backups}/nornic`],
       ["/var/backups", backups],
       ["127.0.0.1:7475", `127.0.0.1:${(await freePorts(1))[0]}`],
     ] as const;

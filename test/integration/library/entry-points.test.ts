@@ -143,9 +143,12 @@ describe("sources", () => {
     onTestFinished(() => void process.off("warning", record));
     const file = path.join(dataDir, "file");
     writeFileSync(file, "");
+    const node = path.join(dataDir, "node");
+    const first = await open(node);
+    await first.replicator.apply(put("a"));
+    await first.close();
     const settings = { "backup.url": `file://${file}/backup` };
-    const { replicator } = await closing(open({ dataDir: path.join(dataDir, "node"), settings }));
-    await replicator.apply(put("a"));
+    const { replicator } = await closing(open({ dataDir: node, settings }));
     await expect
       .poll(async () => (await replicator.health()).backup?.state, { timeout: 60_000 })
       .toBe("failing");

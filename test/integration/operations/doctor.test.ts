@@ -1,5 +1,6 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import { defineStateMachine, type Mode } from "../../../pkg/api/index.js";
 import { defined } from "../../guarantees/drivers/defined.js";
@@ -85,8 +86,10 @@ async function runBesideBackup(): Promise<Cluster> {
   const { leader } = cluster;
   await untilBackedUp(leader);
   await loseDisk(cluster, leader);
-  await leader.start();
+  await leader.start({ NORNICDB_BACKUP_URL: pathToFileURL(cluster.newPath()).href });
   await leader.put("stray", "1");
+  await leader.stop();
+  await leader.start();
   await expectNoChoice(leader);
   return cluster;
 }

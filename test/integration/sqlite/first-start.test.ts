@@ -37,7 +37,7 @@ async function lostDatabase() {
   return { env, volume: app.at("volume") };
 }
 
-it("AF-4 a node creates and adopts nothing while its backup holds a database, and each way on works", async () => {
+it("BK-31 a node creates and adopts nothing while its backup holds a database, and each way on works", async () => {
   const { env } = await lostDatabase();
   const [empty, stale] = [project(FILES), project(FILES, "stale")];
   expect(await empty.run(env, under("print.cjs"))).toMatchObject(failsWith(REFUSAL));
@@ -48,7 +48,7 @@ it("AF-4 a node creates and adopts nothing while its backup holds a database, an
   expect(restored).toMatchObject({ exit: 0, out: "rows sold\n" });
 });
 
-it("AF-4 a node that has a log but no database asks the backup too", async () => {
+it("BK-31 a node that has a log but no database asks the backup too", async () => {
   const { env } = await lostDatabase();
   const app = project(FILES);
   fs.writeFileSync(app.at("app.db.adopted"), "");
@@ -61,7 +61,7 @@ it("AF-4 a node that has a log but no database asks the backup too", async () =>
   expect(await app.run(env)).toMatchObject({ exit: 0, out: "rows sold\n" });
 });
 
-it("AF-4 a node waits for an unreachable backup, says why, and can be stopped meanwhile", async () => {
+it("BK-31 a node waits for an unreachable backup, says why, and can be stopped meanwhile", async () => {
   const { env, volume } = await lostDatabase();
   fs.renameSync(volume, `${volume}.unmounted`);
   const apps = [project(FILES), project(FILES), project(FILES)];
@@ -81,7 +81,7 @@ it("AF-4 a node waits for an unreachable backup, says why, and can be stopped me
 it.each([
   ["raft", "restores it at start"],
   ["ha_standby", "is restored by hand"],
-] as const)("AF-4 an emptied %s cluster refuses its backup's place, and %s", async (mode) => {
+] as const)("BK-31 an emptied %s cluster refuses its backup's place, and %s", async (mode) => {
   const { env } = await lostDatabase();
   const envs = await clusterEnvironments(mode, {
     ...env,
@@ -103,7 +103,7 @@ it.each([
   expect(output()).toBe("rows sold\nserves\n");
 });
 
-it("AF-4 an emptied member rejoins although the backup is unreachable, and leaves with the original's attributes", async () => {
+it("BK-31 an emptied member rejoins although the backup is unreachable, and leaves with the original's attributes", async () => {
   const apps = [project(FILES), project(FILES, "old"), project(FILES)];
   new Database(apps[1].at("app.db")).exec("PRAGMA journal_mode = WAL").close();
   fs.chmodSync(apps[1].at("app.db"), 0o640);

@@ -38,6 +38,7 @@ export async function backupScenario(world: World): Promise<void> {
     const isCurrent = isClone && random.chance(1, 2);
     const other = await Deployment.create(world, isClone ? "clone" : "foreign", own.bucket);
     if (isClone) await nodeOf(other).mount(isCurrent ? await node.image() : earlier);
+    else await nodeOf(other).mount(await runElsewhere(world, EMPTY_IMAGE));
     checker.hasRunningClone = isClone;
     await work([own, other], checker);
     await checker.requireTruthfulStatus(nodeOf(other));
@@ -108,8 +109,14 @@ async function runOnWrongDisk(
   // Within the clock skew, the backup would take the two disks for concurrent copies.
   await deployment.world.sleep(200);
   await node.mount(image);
-  await work([deployment], checker);
-  await checker.requireTruthfulStatus(node);
+  if (image === EMPTY_IMAGE) {
+    await node.start();
+    if (!node.failure?.includes("no new database was started"))
+      deployment.world.violate("destroyed", "the node starts empty beside its backup");
+  } else {
+    await work([deployment], checker);
+    await checker.requireTruthfulStatus(node);
+  }
   await node.stop(random.pick(STOPS));
   node.trace("GETS its original disk");
   await node.mount(original);

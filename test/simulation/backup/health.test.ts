@@ -145,8 +145,8 @@ it("BK-8 a command replaces the history of an append-only backup once", async ()
   shared.bucket.refusesOverwrites = true;
   const deletion = vi.spyOn(shared.bucket.objects, "delete");
   node.kill();
-  const other = shared.add(appendOnly);
-  const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
+  const other = await shared.addForeign(appendOnly);
+  const id = (await other.write()).error?.split(" ").at(-1) ?? "";
   await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
   await other.write("y");
   other.kill();

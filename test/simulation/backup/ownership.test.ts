@@ -49,8 +49,14 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
       if (identities === "without") await shared.removeIdentities();
       const objects = shared.dataObjects();
       await shared.time.advance(300_000);
-      const foreign = shared.add({ ...SHORT, NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other" });
-      const emptied = shared.add({ ...SHORT, NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) });
+      const foreign = await shared.addForeign({
+        ...SHORT,
+        NORNICDB_CLUSTER_RAFT_CLUSTER_ID: "other",
+      });
+      const emptied = await shared.addForeign({
+        ...SHORT,
+        NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32),
+      });
       for (const writer of [foreign, emptied, rolledBack]) {
         expect(await writer.write(...MANY)).toMatchObject(REFUSED);
         writer.kill();
@@ -158,8 +164,8 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
 async function replaceByCommand(mode: ModeName, seed: number): Promise<void> {
   const { shared, original } = await open(mode, seed);
   const timeline = (await original.write()).timeline ?? "";
-  const other = shared.add(SHORT);
-  const id = (await other.write("x")).error?.split(" ").at(-1) ?? "";
+  const other = await shared.addForeign(SHORT);
+  const id = (await other.write()).error?.split(" ").at(-1) ?? "";
   await shared.time.run(requestReplacement(shared.repository(), id, shared.time), LIMIT);
   expect(await other.write("y")).toMatchObject(ARCHIVING);
   expect(await original.write()).toMatchObject(REFUSED);
@@ -188,6 +194,21 @@ it.each(["ha_standby", "raft"] as const)(
     expect([await shared.restored(), converted.alarms]).toEqual([["a", "b", "c"], []]);
   },
 );
+
+it("BK-31 an empty majority with bootstrap: true forms no cluster beside the backup", async () => {
+  const { shared, original } = await open("raft", FIRST);
+  original.kill();
+  const emptied = shared.add();
+  const [founder, ...others] = emptied.machines;
+  const advance = () => shared.time.run(emptied.wait(10_000), LIMIT);
+  for (const machine of others) machine.boot();
+  await advance();
+  expect(emptied.leader()).toBeUndefined();
+  founder!.boot();
+  await advance();
+  expect(emptied.leader()).toBeUndefined();
+  expect(emptied.problems.splice(0)).toEqual([expect.stringContaining("no new database")]);
+});
 
 it("BK-8 a forced promotion that loses archived writes keeps the owner", async () => {
   const manual = { NORNICDB_CLUSTER_HA_AUTO_FAILOVER: "false" };

@@ -49,14 +49,22 @@ export class SharedBucket {
   }
 
   /** Creates a stopped deployment with empty disks. */
-  add(own: Settings = {}, mode = this.mode): Deployment {
+  add(own: Settings = {}, mode = this.mode, bucket = this.bucket): Deployment {
     const settings = { NORNICDB_BACKUP_URL: "file:///backup", ...own };
     // Even seeds compact the log.
     const seed = this.#seed * 101 + 2 * this.deployments.length;
-    const { time, bucket } = this;
+    const { time } = this;
     const deployment = new Deployment(mode, seed, { time, bucket, settings });
     this.deployments.push(deployment);
     return deployment;
+  }
+
+  /** Creates a stopped deployment whose database began with another backup. */
+  async addForeign(own: Settings): Promise<Deployment> {
+    const elsewhere = this.add(own, this.mode, new MemoryBucket());
+    await elsewhere.write("x");
+    elsewhere.kill();
+    return this.add(own).copy(elsewhere);
   }
 
   repository(bucket = this.bucket): Repository {

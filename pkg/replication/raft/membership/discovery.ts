@@ -61,7 +61,7 @@ const LOG_INTERVAL = 3;
 const WRONG_SECRET_RETRY_MS = 5_000;
 
 const MUST_RESTORE =
-  "all initial members are empty, and this node started before the others; restart it, so that it restores the backup";
+  "all initial members are empty, but this node does not bootstrap while its backup may hold a database; restart it, so that it checks or restores the backup";
 
 /**
  * RA-44, RA-45: finds the cluster of a node that has no membership. It asks the seeds until it can

@@ -17,11 +17,11 @@ import { SQLITE_KIND } from "../../kinds/sqlite.js";
 import type { LocalAdmin } from "../../local-admin.js";
 import { openNode, withReplica } from "../../open-node.js";
 import type { NodeArguments } from "../../settings/config-sources.js";
-import { ApplicationBackupCheck } from "./backup-check.js";
 import { Transactions } from "./transactions.js";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
   readonly localAdmin?: LocalAdmin;
+  readonly stopping?: AbortSignal;
   /** Called before the node starts, which awaits its result. */
   readonly onCreated?: (node: SqliteNode, machine: SqliteMachine) => unknown;
   readonly beforeUnlock?: Iterable<() => void>;
@@ -64,16 +64,11 @@ export async function openInThisThread(
     let openLocalSql: () => Promise<RequestListener>;
     const extendAdmin: ExtendAdmin = async (metrics) =>
       (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics, openLocalSql);
-    const backupCheck =
-      definition.isApplicationFile && config.backup.url !== null
-        ? new ApplicationBackupCheck(config, system, logger)
-        : undefined;
     const all = {
       ...options,
       extendAdmin,
       kind: SQLITE_KIND,
       gatePort: machine.gatePort,
-      beforeLog: machine.format().isEmpty ? backupCheck?.beforeLog.bind(backupCheck) : undefined,
     };
     return withReplica(system, config, machine, all, async ({ replicator }) => {
       const deps = {
@@ -81,7 +76,7 @@ export async function openInThisThread(
         replicator,
         machine,
         definition,
-        backupCheck,
+        hasBackup: config.backup.url !== null,
         logger,
         readLevel: config.cluster.readConsistency,
         hasLagLimit:
