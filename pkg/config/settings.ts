@@ -440,7 +440,7 @@ export const SETTINGS = {
   ),
   "cluster.release_id": optional(
     text,
-    "Identifies the release of a defineStateMachine application, such as its commit or image tag. Members with equal ids are assumed to throw the same exceptions.",
+    "Identifies the release of a defineStateMachine application, such as its commit or image tag. Needed only if the node cannot hash its whole program.",
   ),
   "cluster.threads": setting(
     choice("worker", "storage", "single"),
