@@ -7,7 +7,6 @@
  */
 import { numberedIds } from "../../cmd/testing/launcher/index.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { KINDS } from "./deployment/kinds.js";
 import { Outcome, type Plan, rollOut, WITNESS } from "./deployment/rollout.js";
 import { etcdPauseMs } from "./failover.js";
@@ -44,7 +43,7 @@ const CASES = Object.entries(MODES).flatMap(([mode, cluster]) =>
 async function measure(plan: Plan, isUpgrade: boolean): Promise<Outcome> {
   const outcome = new Outcome();
   if (isUpgrade) {
-    const previous = await buildReleased(PREVIOUS_RELEASE, process.cwd());
+    const previous = await buildReleased(process.cwd());
     for (let round = 0; round < ROUNDS; round += 1) await rollOut(plan, previous, 1, outcome);
   } else await rollOut(plan, NORNICD.program, ROUNDS, outcome);
   return outcome;

@@ -100,7 +100,7 @@ type Start = (folder: string) => Promise<Deployment | undefined>;
 
 const RAFT: Topology = { mode: "raft", voters: IDS };
 const PAIR: Topology = { mode: "ha_standby", members: ["n1", "n2"], witness: "n3" };
-const previous = () => buildReleased(PREVIOUS_RELEASE, process.cwd());
+const previous = () => buildReleased(process.cwd());
 
 const SYSTEMS: Record<string, Start> = {
   raft: (folder) => startOurs(folder, RAFT),

@@ -34,7 +34,7 @@ interface Bench {
 export async function run(): Promise<void> {
   const cases = selectCases({ async: benchAddedLatency, cpu: benchCpuTime });
   const { BENCH_BASELINE, BENCH_DIR = tmpdir() } = process.env;
-  if (!BENCH_BASELINE) await buildReleased(PREVIOUS_RELEASE, process.cwd());
+  if (!BENCH_BASELINE) await buildReleased(process.cwd());
   const baseline = BENCH_BASELINE || `dist/released/${PREVIOUS_RELEASE}`;
   const builds = [await loadBuild("current", "."), await loadBuild("baseline", baseline)];
   for (const bench of cases) {

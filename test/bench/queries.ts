@@ -63,7 +63,7 @@ async function selectEngines(): Promise<EngineSpec[]> {
     })),
   );
   if (ENGINES.test(BASELINE)) {
-    const program = await buildReleased(BASELINE, ROOT);
+    const program = await buildReleased(ROOT);
     const module = new URL("../../lib/index.js", pathToFileURL(program)).href;
     engines.push({ name: BASELINE, kind: "library", module });
   }

@@ -123,7 +123,7 @@ const CASES: Readonly<Record<string, Case>> = {
 export async function run(): Promise<void> {
   const names = selectCases(Object.fromEntries(Object.keys(CASES).map((name) => [name, name])));
   const { BENCH_BASELINE } = process.env;
-  if (!BENCH_BASELINE) await buildReleased(PREVIOUS_RELEASE, process.cwd());
+  if (!BENCH_BASELINE) await buildReleased(process.cwd());
   const baseline = path.resolve(BENCH_BASELINE || `dist/released/${PREVIOUS_RELEASE}`);
   const figures: Figures[] = [];
   const sections = { library: {}, hrana: { NORNICDB_HRANA_ADDR: "127.0.0.1:0" } };

@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { interleave, type Measured } from "./support/closed-loop.js";
 import { spawnMember, startMembers } from "./support/members.js";
 import { type Figures, printTable, saveResults } from "./support/report.js";
@@ -41,7 +40,7 @@ async function request<T>(node: ChildProcess, name: string): Promise<T> {
 async function startCluster(home: string, kind: string): Promise<Subject> {
   const lib =
     kind === "previous"
-      ? path.join(await buildReleased(PREVIOUS_RELEASE, process.cwd()), "../../../lib")
+      ? path.join(await buildReleased(process.cwd()), "../../../lib")
       : "dist/lib";
   const addresses = await loopbackAddresses(VOTERS);
   const nodes = VOTERS.map((id) =>

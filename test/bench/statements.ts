@@ -219,7 +219,7 @@ export async function run(): Promise<void> {
   const directory = mkdtempSync(path.join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));
   const cleanups: Cleanups = [];
   try {
-    const programs = [undefined, await buildReleased(BASELINE, ROOT)];
+    const programs = [undefined, await buildReleased(ROOT)];
     process.stdout.write(
       `\nShort statements: ${CLIENTS} clients, ${KEYS} keys, values of 256 bytes, median of ${ROUNDS} runs of ${STATEMENTS} statements\n` +
         "Server CPU time per statement, then statements per second. Every server syncs its log before it acknowledges a write.\n",

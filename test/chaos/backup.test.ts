@@ -15,11 +15,11 @@ describe("continuous backup to a bucket while leaders are killed", requires("sea
   });
   afterAll(() => server?.close());
 
-  it("BK-6 BK-13 a continued backup of 20ce6cc restores exactly under faults, or not at all", {
+  it("BK-6 BK-13 a continued backup of the previous release restores exactly under faults, or not at all", {
     ...requires("history"),
     timeout: 3_600_000,
   }, async () => {
-    const programs = [await buildReleased("20ce6cc"), undefined, undefined];
+    const programs = [await buildReleased(), undefined, undefined];
     const counts = await runFaultyRestores({ server, programs, restores: 8 * ROUNDS });
     process.stdout.write(`${JSON.stringify(counts)}\n`);
     expect(counts.failed).toBeGreaterThan(0);

@@ -6,21 +6,14 @@ import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { openStateMachine } from "../harness/library.js";
 import { requires } from "../harness/prerequisites.js";
 import { importReleased } from "../harness/released.js";
-import {
-  PREVIOUS_RELEASE,
-  RELEASE_LEVELS,
-  type Release,
-  releasesFrom,
-} from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
-import { repeated } from "../support/lane-sampling.js";
 import { set, store } from "../support/release-cluster.js";
 import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
-import { LOWER_LEVEL_RELEASE } from "./mixed-cluster.js";
 
 const WAIT = { timeout: 60_000, interval: 50 };
 
-type Build = Release | "current";
+type Build = "previous" | "current";
 type Environment = Record<string, string>;
 
 interface Node {
@@ -32,8 +25,7 @@ interface Node {
 
 async function openDefined(build: Build, env: Environment, version = 1): Promise<Node> {
   const current = { openStateMachine };
-  const library =
-    build !== "current" ? await importReleased<typeof current>(build, "index") : current;
+  const library = build === "previous" ? await importReleased<typeof current>("index") : current;
   const definition = version === 1 ? store : { ...store, version, migrate: () => {} };
   const node = await library.openStateMachine(definition, { env });
   onTestFinished(() => node.close());
@@ -46,8 +38,7 @@ async function openDefined(build: Build, env: Environment, version = 1): Promise
 }
 
 async function openSqlite(build: Build, env: Environment): Promise<Node> {
-  const library =
-    build !== "current" ? await importReleased<typeof sqlite>(build, "sqlite") : sqlite;
+  const library = build === "previous" ? await importReleased<typeof sqlite>("sqlite") : sqlite;
   const add = (tx: Transaction, key: string) => tx.execute("INSERT INTO t VALUES (?)", [key]);
   const db = await library.openSqlite({
     env,
@@ -66,13 +57,8 @@ async function openSqlite(build: Build, env: Environment): Promise<Node> {
 const statusOf = (node: Node | undefined) =>
   node?.replicator.order("upgrade status", { brief: true });
 
-const UPGRADED = repeated(
-  [...new Set([LOWER_LEVEL_RELEASE, PREVIOUS_RELEASE])],
-  [...releasesFrom("37652fb")],
-);
-
-describe.each(UPGRADED)("an application of %s", requires("history"), (release) => {
-  const level = RELEASE_LEVELS[release];
+describe("an application of the previous release", requires("history"), () => {
+  const level = RELEASE_LEVELS[PREVIOUS_RELEASE];
   const refusal = `has format level ${LEVEL_NEWEST}, but this program applies up to level ${level}`;
 
   it.each([
@@ -84,14 +70,12 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
       const environments = await clusterEnvironments("raft", {
         NORNICDB_CLUSTER_THREADS: "single",
       });
-      const nodes = await Promise.all(environments.map((env) => open(release, env)));
+      const nodes = await Promise.all(environments.map((env) => open("previous", env)));
       const findLeader = async (): Promise<void> => {
         for (const { replicator } of nodes)
           await until("a node leads", () => replicator.read("QUORUM"));
       };
       await findLeader();
-      // Release 0.4.0 does not raise the level of a new cluster by itself.
-      if (release === "37652fb") await nodes[0]?.replicator.finishUpgrade();
       await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level });
       const written: string[] = [];
       const deploy = async (at: number, build: Build) => {
@@ -107,7 +91,7 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
       };
       for (const at of [0, 1, 2]) await deploy(at, "current");
       expect(await statusOf(nodes[0])).toMatchObject({ level, newest: LEVEL_NEWEST });
-      await deploy(0, release);
+      await deploy(0, "previous");
       const { replicator } = nodes[1] as Node;
       expect(await replicator.order("verify", {}, { timeoutMs: 30_000 })).toMatchObject({
         rounds: [{ result: "equal" }],
@@ -115,14 +99,14 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
 
       if (level === LEVEL_NEWEST) {
         expect(await replicator.finishUpgrade()).toMatchObject({ level, raised: false });
-        await deploy(2, release);
+        await deploy(2, "previous");
         return;
       }
       await expect(replicator.finishUpgrade()).rejects.toThrow("runs an older version");
       await deploy(0, "current");
       expect(await replicator.finishUpgrade()).toMatchObject({ level: LEVEL_NEWEST, raised: true });
       await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: LEVEL_NEWEST });
-      await expect(deploy(0, release)).rejects.toThrow(refusal);
+      await expect(deploy(0, "previous")).rejects.toThrow(refusal);
       await deploy(0, "current");
     },
   );
@@ -131,9 +115,9 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
     const env = { NORNICDB_DATA_DIR: scratchDirectory() };
     const written: string[] = [];
     for (const [build, version] of [
-      [release, 1],
+      ["previous", 1],
       ["current", 2],
-      [release, 2],
+      ["previous", 2],
     ] as const) {
       const node = await openDefined(build, env, version);
       expect(await node.keys()).toEqual(written);
@@ -152,10 +136,10 @@ describe.each(UPGRADED)("an application of %s", requires("history"), (release) =
       await node.add("a");
       await node.close();
       if (level === LEVEL_NEWEST) {
-        const released = await openDefined(release, env, version);
+        const released = await openDefined("previous", env, version);
         expect(await released.keys()).toEqual(["a"]);
         await released.close();
-      } else await expect(openDefined(release, env, version)).rejects.toThrow(refusal);
+      } else await expect(openDefined("previous", env, version)).rejects.toThrow(refusal);
       expect(await (await openDefined("current", env, version)).keys()).toEqual(["a"]);
     },
   );

@@ -19,8 +19,6 @@ import { until } from "../harness/until.js";
 import { pace } from "../harness/workloads/pace.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
-/** 0.9.0, the last release whose secret only authenticates. */
-const RELEASE = "f225e28f";
 const PAIR: Topology = { mode: "ha_standby", members: ["a", "b"], witness: "w" };
 const DEPLOYMENTS: readonly { readonly topology: Topology; readonly nodes: string[] }[] = [
   { topology: { mode: "raft", voters: ["a", "b", "c"] }, nodes: ["c", "b", "a"] },
@@ -58,7 +56,8 @@ async function deploy(topology: Topology, nodes: readonly string[], released: re
     process: { program: NORNICD },
   });
   onTestFinished(() => cluster.destroy());
-  const program = await buildReleased(RELEASE);
+  // 0.9.0 is the last release whose secret only authenticates.
+  const program = await buildReleased();
   for (const id of released) cluster.programs.set(id, program);
   await Promise.all(ids.map((id) => cluster.launch(id)));
   const url = (id: string) => cluster.node(id).url;

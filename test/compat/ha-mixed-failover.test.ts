@@ -7,9 +7,7 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASES } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
-import { repeated } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 let folder: string;
@@ -23,31 +21,30 @@ afterEach(async () => {
   rmSync(folder, { recursive: true });
 });
 
-it.for(repeated([PREVIOUS_RELEASE], [...RELEASES]))(
-  "HA-40 release %s rejoins a primary that has skipped indexes, and takes its role back",
-  { ...requires("history"), timeout: 180_000 },
-  async (release, { expect }) => {
-    const program = await buildReleased(release);
-    const environment = { ...PLACEMENT, NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
-    const mixed = await HaPair.make(folder, { witness: true, environment });
-    pair = mixed;
-    const nornicctl = (at: string, ...args: string[]) =>
-      runNode([NORNICCTL, "--endpoint", mixed.node(at).url, "--json", ...args]);
-    mixed.programs.set("a", program);
-    await mixed.startBoth();
-    await httpRequest(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});
-    await mixed.kill("a");
-    await mixed.leads("b");
-    expect((await mixed.write("b", "after")).body.version).toBeGreaterThan(10_000);
+it("HA-40 the previous release rejoins a primary that has skipped indexes, and takes its role back", {
+  ...requires("history"),
+  timeout: 180_000,
+}, async ({ expect }) => {
+  const program = await buildReleased();
+  const environment = { ...PLACEMENT, NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+  const mixed = await HaPair.make(folder, { witness: true, environment });
+  pair = mixed;
+  const nornicctl = (at: string, ...args: string[]) =>
+    runNode([NORNICCTL, "--endpoint", mixed.node(at).url, "--json", ...args]);
+  mixed.programs.set("a", program);
+  await mixed.startBoth();
+  await httpRequest(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});
+  await mixed.kill("a");
+  await mixed.leads("b");
+  expect((await mixed.write("b", "after")).body.version).toBeGreaterThan(10_000);
 
-    await mixed.start("a", "primary");
-    await mixed.streams("a");
-    expect(JSON.parse((await nornicctl("b", "verify")).out)).toMatchObject({ equal: true });
-    expect((await nornicctl("b", "switchover")).err).toBe("");
-    await mixed.leads("a");
-    expect([await mixed.has("a", "before"), await mixed.has("a", "after")]).toEqual([true, true]);
-  },
-);
+  await mixed.start("a", "primary");
+  await mixed.streams("a");
+  expect(JSON.parse((await nornicctl("b", "verify")).out)).toMatchObject({ equal: true });
+  expect((await nornicctl("b", "switchover")).err).toBe("");
+  await mixed.leads("a");
+  expect([await mixed.has("a", "before"), await mixed.has("a", "after")]).toEqual([true, true]);
+});
 
 it.for(["a", "b"])(
   "HA-50 a `sync` standby restarts under a write, with the previous release on %s",
@@ -56,7 +53,7 @@ it.for(["a", "b"])(
     const environment = { ...PLACEMENT, NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" };
     const mixed = await HaPair.make(folder, { witness: true, environment });
     pair = mixed;
-    mixed.programs.set(old, await buildReleased(PREVIOUS_RELEASE));
+    mixed.programs.set(old, await buildReleased());
     await mixed.startBoth();
     await mixed.kill("b", "SIGTERM");
     const during = httpRequest(`${mixed.node("a").url}/nodes/during?timeout=60s`, "PUT", {});

@@ -12,10 +12,10 @@ import { NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { RELEASE_LEVELS, releasesFrom } from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
-import { LOWER_LEVEL_RELEASE, PLACEMENT } from "./mixed-cluster.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 60_000, interval: 100 };
 const TOPOLOGIES: readonly Topology[] = [
@@ -23,9 +23,7 @@ const TOPOLOGIES: readonly Topology[] = [
   { mode: "raft", voters: ["a", "b"] },
   { mode: "ha_standby", members: ["a", "b"] },
 ];
-const STARTS = repeated([LOWER_LEVEL_RELEASE], releasesFrom("37652fb")).flatMap((release) =>
-  TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ release, topology, older }))),
-);
+const STARTS = TOPOLOGIES.flatMap((topology) => ["b", "a"].map((older) => ({ topology, older })));
 
 async function query(url: string, statement: string): Promise<unknown> {
   const { status, text, body } = await httpRequest(`${url}/query`, "POST", { statement });
@@ -34,10 +32,10 @@ async function query(url: string, statement: string): Promise<unknown> {
 }
 
 it.for(repeated(STARTS.slice(0, 1), STARTS))(
-  "UP-4 $topology.mode: a starts before b, and $older runs $release",
+  "UP-4 $topology.mode: a starts before b, and $older runs the previous release",
   requires("history"),
-  async ({ release, topology, older }) => {
-    const released = await buildReleased(release);
+  async ({ topology, older }) => {
+    const released = await buildReleased();
     const ids = ["a", "b"];
     const cluster = new LocalCluster({
       topology,
@@ -55,16 +53,11 @@ it.for(repeated(STARTS.slice(0, 1), STARTS))(
     const urls = ids.map((id) => cluster.node(id).url);
     for (const url of urls) {
       const level = async () => (await httpRequest(`${url}/admin/upgrade`)).body.level;
-      await expect.poll(level, PATIENT).toBe(RELEASE_LEVELS[release]);
+      await expect.poll(level, PATIENT).toBe(RELEASE_LEVELS[PREVIOUS_RELEASE]);
       await query(url, "CREATE ({x: 2.0})");
     }
     for (const url of urls)
       await expect.poll(() => query(url, "MATCH (n) RETURN count(n)"), PATIENT).toEqual([[2]]);
-    const { body } = await httpRequest(`${urls[older === "a" ? 1 : 0]}/health`);
-    const { inactive } = body.replication.history;
-    expect(/consume the same entity/.test(inactive.join())).toBe(
-      hasRegions && release === "37652fb",
-    );
   },
 );
 

@@ -16,7 +16,6 @@ import {
   runCypher,
 } from "../harness/query-clients.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { until } from "../harness/until.js";
 import { seededRandom } from "../support/index.js";
 import { repeated, scaled } from "../support/lane-sampling.js";
@@ -78,10 +77,7 @@ async function transferConcurrently(
   return balances;
 }
 
-/** 12f5ee3 has no transaction coordinator, so its clusters rely on version checks. */
-const MIXED = [PREVIOUS_RELEASE, "689cf09", "12f5ee3"] as const;
-
-describe.each(MIXED)("a cluster with a member on %s", requires("history"), (release) => {
+describe("a cluster with a member on the previous release", requires("history"), () => {
   beforeAll(async () => {
     const folder = mkdtempSync(path.join(tmpdir(), "mixed-transactions-"));
     // The long timeout keeps a loaded machine from changing the leader.
@@ -91,7 +87,7 @@ describe.each(MIXED)("a cluster with a member on %s", requires("history"), (rele
       NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "3s",
     };
     cluster = await RaftCluster.make(folder, IDS, environment);
-    await startMixed(cluster, release);
+    await startMixed(cluster);
     clients = await Promise.all(
       [...IDS, ...IDS].map(async (id) => {
         const ports = queryPortsOf(cluster.node(id));

@@ -7,7 +7,6 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Graph, ImportOptions, ImportSource } from "../../pkg/api/index.js";
 import { openGraph } from "../harness/library.js";
 import { importReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { graphContent } from "../support/graph-content.js";
 import { type SeededRandom, seededRandom } from "../support/index.js";
 import { AT_FULL_SCALE, partsOf, scaled } from "../support/lane-sampling.js";
@@ -22,7 +21,7 @@ let current: Graph;
 let previous: Graph;
 
 beforeAll(async () => {
-  const released = await importReleased<{ openGraph: typeof openGraph }>(PREVIOUS_RELEASE, "index");
+  const released = await importReleased<{ openGraph: typeof openGraph }>("index");
   const settings = { "cluster.threads": "single" } as const;
   previous = await released.openGraph({ settings });
   current = await openGraph({ settings });

@@ -41,7 +41,7 @@ const CORRECTIONS: Partial<
 > = {};
 
 async function openBoth(): Promise<[current: Graph, previous: Graph]> {
-  const released = await importReleased<{ openGraph: typeof openGraph }>(PREVIOUS_RELEASE, "index");
+  const released = await importReleased<{ openGraph: typeof openGraph }>("index");
   const options = { settings: { "cluster.threads": "single" } } as const;
   const graphs = await Promise.all([openGraph(options), released.openGraph(options)]);
   for (const graph of graphs) onTestFinished(() => graph.close());

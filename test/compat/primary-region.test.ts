@@ -15,7 +15,6 @@ import { repetition } from "../support/lane-sampling.js";
 import { run } from "../support/nornicctl.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
-const RELEASE = "5328f304";
 const IDS = ["eu1", "us1"];
 const ACTIVE_ACTIVE = { mode: "multi_region", regions: { eu: ["eu1"], us: ["us1"] } } as const;
 
@@ -34,7 +33,7 @@ async function newCluster(): Promise<LocalCluster> {
 it("active-active data is refused with a primary region, and is left unchanged", async () => {
   const cluster = await newCluster();
   const store = path.join(
-    unpackReleased(RELEASE, "regions-eu1", cluster.folder("eu1")),
+    unpackReleased("5328f304", "regions-eu1", cluster.folder("eu1")),
     "graph.db",
   );
   const before = readFileSync(store);
@@ -42,13 +41,13 @@ it("active-active data is refused with a primary region, and is left unchanged",
   expect(readFileSync(store).equals(before)).toBe(true);
 });
 
-it("a Raft cluster of 0.6.0 gets a primary region, keeps SQL tables, and can be downgraded", {
+it("a Raft cluster of the previous release gets a primary region, keeps SQL tables, and can be downgraded", {
   ...requires("history"),
   ...repetition(),
 }, async () => {
   const cluster = await newCluster();
   const released = {
-    program: await buildReleased(RELEASE),
+    program: await buildReleased(),
     topology: { mode: "raft", voters: IDS },
   } as const;
   const ctl = async (...args: string[]): Promise<string> => {

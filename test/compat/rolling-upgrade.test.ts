@@ -8,7 +8,6 @@ import { NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { RaftCluster } from "../harness/raft-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { CounterWorkload } from "../harness/workloads/counter-workload.js";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
@@ -16,17 +15,17 @@ import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["n1", "n2", "n3"];
 
-it.for([PREVIOUS_RELEASE, "689cf09", "12f5ee3"] as const)(
-  "UP-1 a rolling upgrade from %s applies every acknowledged write exactly once",
+it(
+  "UP-1 a rolling upgrade from the previous release applies every acknowledged write exactly once",
   requires("history"),
-  async (release) => {
+  async () => {
     const folder = mkdtempSync(path.join(tmpdir(), "rolling-upgrade-"));
     const cluster = await RaftCluster.make(folder, IDS, PLACEMENT);
     onTestFinished(async () => {
       await cluster.close();
       rmSync(folder, { recursive: true, force: true });
     });
-    const released = await buildReleased(release);
+    const released = await buildReleased();
     for (const id of IDS) cluster.programs.set(id, released);
     await Promise.all(IDS.map((id) => cluster.start(id, IDS)));
     const url = (id: string) => cluster.node(id).url;

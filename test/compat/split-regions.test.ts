@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { RegionsCluster } from "../harness/regions-cluster.js";
 import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, unpackReleased } from "../harness/released-files.js";
+import { unpackReleased } from "../harness/released-files.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const IDS = ["eu1", "us1"];
@@ -27,7 +27,7 @@ it(
   requires("history"),
   async () => {
     const cluster = await makeRegions();
-    cluster.programs.set("us1", await buildReleased(PREVIOUS_RELEASE));
+    cluster.programs.set("us1", await buildReleased());
     await cluster.startAll();
     for (const id of ["deleted", "total", "untouched"]) await cluster.put("eu1", id, { n: 0 });
     await cluster.converged();

@@ -124,10 +124,7 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   ...requires("history"),
   timeout: 240_000,
 }, async () => {
-  const released = path.join(
-    await buildReleased(PREVIOUS_RELEASE),
-    "../../nornic-replication/main.js",
-  );
+  const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
   const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
   const start = (machine: Machine, program: string) =>
     machine.runs.push(machine.node([program, "run", "--", ...LEDGER]));

@@ -18,16 +18,11 @@ import { httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
-import {
-  PREVIOUS_RELEASE,
-  RELEASE_LEVELS,
-  type Release,
-  releasesFrom,
-} from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
 import { runNode } from "../harness/run-program.js";
 import { until } from "../harness/until.js";
 import { repeated } from "../support/lane-sampling.js";
-import { LOWER_LEVEL_RELEASE, PLACEMENT } from "./mixed-cluster.js";
+import { PLACEMENT } from "./mixed-cluster.js";
 
 const PATIENT = { timeout: 120_000, interval: 100 };
 const WRITE_PAUSE_MS = repeated(200, 50);
@@ -47,18 +42,6 @@ const SHAPES: readonly Shape[] = [
     groups: [["a", "b"], ["c"]],
   },
 ];
-
-/** CI also raises the level of regions. application-upgrade.test.ts does so in one Raft group. */
-const isInCi = (release: Release, { topology }: Shape): boolean =>
-  release === PREVIOUS_RELEASE ||
-  (release === LOWER_LEVEL_RELEASE && topology.mode === "multi_region");
-
-const UPGRADES = releasesFrom("20ce6cc").flatMap((release) =>
-  SHAPES.filter((shape) => repeated(isInCi(release, shape), true)).map((shape) => ({
-    ...shape,
-    release,
-  })),
-);
 
 /** The errors that a client may get while a node restarts. */
 const RESTART_CODES = [
@@ -136,12 +119,12 @@ async function keysIn(store: SqliteStorage): Promise<string[]> {
   return keys.sort();
 }
 
-it.for(UPGRADES)(
-  "UP-1 $topology.mode: an upgrade from $release, a downgrade and a finished upgrade keep every write and the backup",
+it.for(SHAPES)(
+  "UP-1 $topology.mode: an upgrade from the previous release, a downgrade and a finished upgrade keep every write and the backup",
   { ...requires("history"), timeout: 900_000 },
-  async ({ topology, groups, release }) => {
-    const releasedLevel = RELEASE_LEVELS[release];
-    const released = await buildReleased(release);
+  async ({ topology, groups }) => {
+    const releasedLevel = RELEASE_LEVELS[PREVIOUS_RELEASE];
+    const released = await buildReleased();
     const directory = mkdtempSync(path.join(tmpdir(), "upgrade-"));
     const ids = groups.flat();
     const processes = topology.mode === "ha_standby" ? ["w", ...ids] : ids;

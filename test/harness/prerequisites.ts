@@ -13,7 +13,7 @@ import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
 import { ROOT } from "./nornicd.js";
 import { postgresProgram } from "./peers/postgres-process.js";
-import { RELEASES } from "./released-files.js";
+import { PREVIOUS_RELEASE } from "./released-files.js";
 
 /** The openCypher TCK is a third-party suite and is not part of the repository. */
 export const TCK_DIRECTORY = process.env.TCK_DIR ?? "";
@@ -121,8 +121,8 @@ const PREREQUISITES = {
       existsSync("/proc/mounts") && /^\S+ \S+ cgroup2 /m.test(readFileSync("/proc/mounts", "utf8")),
   },
   history: {
-    description: `the releases ${RELEASES.join(", ")} in the git history (git fetch --unshallow)`,
-    isMet: () => RELEASES.every((id) => succeeds("git", "cat-file", "-e", id)),
+    description: `the release ${PREVIOUS_RELEASE} in the git history (git fetch --unshallow)`,
+    isMet: () => succeeds("git", "cat-file", "-e", PREVIOUS_RELEASE),
   },
   chinook: {
     description:

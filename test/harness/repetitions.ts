@@ -17,8 +17,6 @@ const REPLICATED_MODE = inTurn(/\b(raft|ha_standby|multi_region)\b/);
 
 /** By the path of the file below `test`, without its suffix. */
 export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
-  "compat/mixed-transactions": [first(/member on \w+/)],
-  "compat/rolling-upgrade": [first(/from \w+/)],
   "integration/backup/commands": [PLACEMENT],
   "integration/cypher/cypher-batches": [SEED],
   "integration/cypher/vector-replicas": [first(/\b(standalone|raft|ha_standby)\b/)],
@@ -26,7 +24,7 @@ export const REPETITIONS: Readonly<Record<string, readonly Variants[]>> = {
   "integration/library/front-end": [first(/\b(raft|ha_standby)\b/)],
   "integration/library/object-catalogue": [PLACEMENT],
   "integration/library/own-state-machine": [inTurn(/threads: (worker|single)/)],
-  "integration/sqlite/replay": [first(/this version|37652fb/), MODE],
+  "integration/sqlite/replay": [first(/f225e28f|37652fb/), MODE],
   "integration/storage/freeing-space": [first(/threads \w+/), inTurn(/(?<=data: |refused: )\w+/)],
   "integration/storage/storage-worker": [inTurn(/(sqlite|a region's) in threads/)],
   "integration/transactions/schedules": [inTurn(/\b(raft|pair)\b/)],

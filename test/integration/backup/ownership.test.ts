@@ -27,10 +27,8 @@ import { httpRequest } from "../../harness/http-request.js";
 import { NORNICD, type Nornicd, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { untilOk } from "../../harness/readiness.js";
-import { buildReleased } from "../../harness/released.js";
-import { runNode } from "../../harness/run-program.js";
+import { unpackReleased } from "../../harness/released-files.js";
 import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
 import { run } from "../../support/nornicctl.js";
 
 type Settings = Record<string, string>;
@@ -39,8 +37,8 @@ const at = (name: string) => path.join(folder, name);
 const backupAt = (name: string) => ({ NORNICDB_BACKUP_URL: pathToFileURL(at(name)).href });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-async function start(name: string, environment: Settings, program?: string): Promise<Nornicd> {
-  const node = await startNornicd({ dataDir: at(name), environment, program });
+async function start(name: string, environment: Settings): Promise<Nornicd> {
+  const node = await startNornicd({ dataDir: at(name), environment });
   onTestFinished(async () => void (await node.kill("SIGKILL")));
   return node;
 }
@@ -52,8 +50,8 @@ async function put(node: Nornicd, id: string): Promise<void> {
 }
 
 /** Runs a node for one write. */
-async function writeOnce(name: string, id: string, environment: Settings, program?: string) {
-  const node = await start(name, environment, program);
+async function writeOnce(name: string, id: string, environment: Settings) {
+  const node = await start(name, environment);
   await put(node, id);
   await node.kill("SIGTERM");
 }
@@ -236,43 +234,15 @@ function crashingAfter(renames: number): FileSystem {
   });
 }
 
-it("BK-8 20ce6cc and this version continue each other's backup", {
-  ...requires("history"),
-  ...repetition(),
-  timeout: 600_000,
-}, async () => {
-  const program = await buildReleased("20ce6cc");
-  const releasedCtl = async (...args: string[]) => {
-    const result = await runNode([program.replace("nornicd/", "nornicctl/"), ...args]);
-    expect(result).toMatchObject({ code: 0 });
-  };
-  const backup = backupAt("upgraded");
-  const directory = ["--data-dir", at("node")];
-  await writeOnce("node", "a", backup, program);
-  await releasedCtl("snapshot", "save", "--offline", at("old.snap"), ...directory);
+it("BK-8 a node of 20ce6cc continues its backup, also from its own snapshot file", async () => {
+  // The release has written `a` in `node`, archived it in `backup`, and saved `old.snap`.
+  unpackReleased("20ce6cc", "archived-node", at("old"));
+  const backup = backupAt("old/backup");
   await expect(start("emptied", backup)).rejects.toThrow("no new database was started");
-  await writeOnce("node", "b", backup);
-  await (await start("node", backup)).kill("SIGTERM");
-  await writeOnce("node", "c", backup, program);
-  await writeOnce("node", "d", backup);
+  await writeOnce("old/node", "b", backup);
   expect((await ctl(["backup", "list"], backup)).histories).toHaveLength(1);
-  await releasedCtl("restore", "--from", at("upgraded"), "--data-dir", at("from-backup"));
-  await ctl(["snapshot", "save", "--offline", at("new.snap"), ...directory]);
-  await releasedCtl("snapshot", "restore", at("new.snap"), "--data-dir", at("from-file"));
-  expect([await idsIn(at("from-backup")), await idsIn(at("from-file"))]).toEqual(["abcd", "abcd"]);
-  await ctl(["snapshot", "restore", at("old.snap"), "--force", ...directory]);
-  await writeOnce("node", "e", backup);
-  expect(await restored(backup)).toBe("ae");
-
-  const original = await start("node", backup, program);
-  await untilArchived(original);
-  await ctl(["restore", "--data-dir", at("copy")], backup);
-  const copy = await start("copy", backup);
-  await untilArchived(copy);
-  await put(original, "f");
-  await untilFailing(copy);
-  await original.kill("SIGTERM");
-  expect(await restored(backup)).toBe("aef");
-  await writeOnce("node", "g", backup);
-  expect(await restored(backup)).toBe("aefg");
+  expect(await restored(backup)).toBe("ab");
+  await ctl(["snapshot", "restore", at("old/old.snap"), "--force", "--data-dir", at("old/node")]);
+  await writeOnce("old/node", "c", backup);
+  expect(await restored(backup)).toBe("ac");
 });

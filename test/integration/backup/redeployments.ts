@@ -92,9 +92,9 @@ export class SqliteService {
     await this.#switchTo(await this.#open([], { NORNICDB_CLUSTER_THREADS: "worker" }));
   }
 
-  /** Runs first, because 689cf09 cannot restore a database of a later format level. */
+  /** Runs first, because the previous release cannot restore a database of a later format level. */
   async startWithPreviousRelease(): Promise<void> {
-    const released = await importReleased<typeof sqlite>("689cf09", "sqlite");
+    const released = await importReleased<typeof sqlite>("sqlite");
     this.#running = await this.#open([], {}, released);
     await this.#write();
     for (const release of repeated([sqlite], [sqlite, released, sqlite]))

@@ -80,12 +80,12 @@ it("RA-45 joins its own region only", async () => {
   await untilVoter("n3");
 });
 
-it("RA-45 joins a cluster of release 0.3.0, and returns to it on an empty disk", {
+it("RA-45 joins a cluster of the previous release, and returns to it on an empty disk", {
   ...requires("history"),
   ...repetition(),
 }, async () => {
   await open();
-  const released = await buildReleased("20ce6cc");
+  const released = await buildReleased();
   for (const id of INITIAL) cluster.programs.set(id, released);
   await Promise.all(INITIAL.map((id) => cluster.start(id, INITIAL)));
   await cluster.start("n3", [], await write());

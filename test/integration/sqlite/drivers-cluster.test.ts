@@ -152,18 +152,22 @@ it("handles, statements and functions outlive a snapshot that replaces the file"
   expect(await others[0].call("query", "SELECT n FROM t")).toEqual([{ n: increments }]);
 });
 
-it("the drivers work under a leader that runs 0.6.0", requires("history"), async () => {
-  const program = new URL("../../lib/sqlite.js", pathToFileURL(await buildReleased("5328f304")));
-  const { Database, sqlite3, others } = await driversOnFollower("raft", {}, program.href);
-  const db = new Database(FILE).exec("PRAGMA auto_vacuum = INCREMENTAL");
-  db.transaction(() => {
-    db.exec(`${SCHEMA}; PRAGMA analysis_limit = 400`);
-    expect(db.prepare(`${INCREMENT} RETURNING n`).get()).toEqual({ n: 1 });
-    expect(() => db.prepare("SELECT * FROM t").columns()).toThrow("upgrade the leader");
-  })();
-  const script = `BEGIN; ALTER TABLE t ADD s; ${INCREMENT}, s = "text"; COMMIT; ${INCREMENT}`;
-  await promised(new sqlite3.Database(FILE), "exec", script);
-  expect(counter(db)).toBe(3);
-  expect(await others[0].call("query", "SELECT * FROM t")).toEqual([{ n: 3, s: "text" }]);
-  expect(await others[0].call("verify")).toMatchObject({ result: "equal" });
-});
+it(
+  "the drivers work under a leader that runs the previous release",
+  requires("history"),
+  async () => {
+    const program = new URL("../../lib/sqlite.js", pathToFileURL(await buildReleased()));
+    const { Database, sqlite3, others } = await driversOnFollower("raft", {}, program.href);
+    const db = new Database(FILE).exec("PRAGMA auto_vacuum = INCREMENTAL");
+    db.transaction(() => {
+      db.exec(`${SCHEMA}; PRAGMA analysis_limit = 400`);
+      expect(db.prepare(`${INCREMENT} RETURNING n`).get()).toEqual({ n: 1 });
+      expect(db.prepare("SELECT * FROM t").columns()).toMatchObject([{ name: "n" }]);
+    })();
+    const script = `BEGIN; ALTER TABLE t ADD s; ${INCREMENT}, s = "text"; COMMIT; ${INCREMENT}`;
+    await promised(new sqlite3.Database(FILE), "exec", script);
+    expect(counter(db)).toBe(3);
+    expect(await others[0].call("query", "SELECT * FROM t")).toEqual([{ n: 3, s: "text" }]);
+    expect(await others[0].call("verify")).toMatchObject({ result: "equal" });
+  },
+);

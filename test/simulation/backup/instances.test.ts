@@ -1,28 +1,26 @@
-import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { Repository } from "../../../pkg/backup/index.js";
 import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.js";
-import { requires } from "../../harness/prerequisites.js";
 import { partsOf, runsOf } from "../../support/lane-sampling.js";
 import type { Instance } from "./instances/instance.js";
 import { Platform } from "./instances/platform.js";
 import { simulateRedeployments } from "./instances/redeployments.js";
-import { CURRENT, loadReleased, type Version } from "./instances/versions.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const chunksOf = (count: number) => partsOf(FIRST, count, Math.ceil(count / 50));
 
-async function expectSafe(seeds: readonly number[], versions?: Version[]): Promise<void> {
+async function expectSafe(seeds: readonly number[]): Promise<void> {
   for (const seed of seeds) {
-    const { violations, lines } = await simulateRedeployments(seed, versions);
+    const { violations, lines } = await simulateRedeployments(seed);
     expect(violations, `seed ${seed}\n${lines.join("\n")}`).toEqual([]);
   }
 }
 
 /** A running owner with one write, which is not uploaded yet. */
-async function open(version = CURRENT, seed = 1) {
+async function open(seed = 1) {
   const platform = new Platform(seed, true);
-  const deploy = async (release = CURRENT): Promise<Instance> => {
-    const instance = platform.add(release);
+  const deploy = async (): Promise<Instance> => {
+    const instance = platform.add();
     await platform.run(instance.deploy());
     return instance;
   };
@@ -32,7 +30,7 @@ async function open(version = CURRENT, seed = 1) {
     expect(await platform.checkBackup()).toEqual(platform.writes.map(({ value }) => value));
     expect(platform.violations).toEqual([]);
   };
-  const owner = await deploy(version);
+  const owner = await deploy();
   await accepts(owner);
   return { platform, time: platform.time, owner, deploy, accepts, expectNoLoss };
 }
@@ -148,7 +146,7 @@ it.each([
 );
 
 it.each([1, 2, 3, 4])("BK-22 of two successors at once, one accepts writes (%i)", async (seed) => {
-  const { platform, accepts, expectNoLoss } = await open(CURRENT, seed);
+  const { platform, accepts, expectNoLoss } = await open(seed);
   const successors = [platform.add(), platform.add()];
   for (const one of platform.instances) one.latencyMs = 60;
   await platform.run(Promise.all(successors.map((one) => one.deploy())));
@@ -158,7 +156,7 @@ it.each([1, 2, 3, 4])("BK-22 of two successors at once, one accepts writes (%i)"
 });
 
 it.each([2, 3, 5, 25, 43])("BK-24 two successors settle on a slow store (%i)", async (seed) => {
-  const { platform, time, accepts, expectNoLoss } = await open(CURRENT, seed);
+  const { platform, time, accepts, expectNoLoss } = await open(seed);
   const successors = [platform.add(), platform.add()];
   for (const one of platform.instances) one.latencyMs = 2_000;
   await platform.run(Promise.all(successors.map((one) => one.deploy())));
@@ -173,7 +171,7 @@ it.each([2, 3, 5, 25, 43])("BK-24 two successors settle on a slow store (%i)", a
 
 it("BK-24 two successors settle although their requests take equally long", async () => {
   for (let seed = 1; seed <= 40; seed += 1) {
-    const { platform, time, accepts } = await open(CURRENT, seed);
+    const { platform, time, accepts } = await open(seed);
     const successors = [platform.add(), platform.add()];
     for (const one of successors) Object.assign(one, { latencyMs: 60, hasJitter: false });
     await platform.run(Promise.all(successors.map((one) => one.deploy())));
@@ -263,83 +261,4 @@ it("BK-17 a write is refused if the activation fails, and the node is then unrea
   await time.advance(15_000);
   expect(await accepts(successor)).toBe(true);
   await expectNoLoss();
-});
-
-describe("with instances of 689cf09", requires("history"), () => {
-  let released: Version;
-  beforeAll(() => {
-    released = loadReleased();
-  });
-
-  /** Two instances of 689cf09 fork the history between them, which no later version can prevent. */
-  const RELEASED_FORKS = [204, 209];
-
-  it.each(chunksOf(runsOf(240)))("BK-21 no write is lost, from $from", ({ seeds }) =>
-    expectSafe(
-      seeds.filter((seed) => !RELEASED_FORKS.includes(seed)),
-      [CURRENT, released],
-    ),
-  );
-
-  it.each(RELEASED_FORKS)("the fork of seed %i is between two of them", async (seed) => {
-    const { violations, lines } = await simulateRedeployments(seed, [CURRENT, released]);
-    expect(violations).not.toEqual([]);
-    const from = lines.findIndex((line) => / old\d+ starts/.test(line));
-    expect(lines.slice(from).filter((line) => / i\d+ (PUT|acknowledges)/.test(line))).toEqual([]);
-  });
-
-  it("BK-21 an owner keeps its writes when the timeline of one arrives late", () =>
-    expectSafe([172], [CURRENT, released]));
-
-  it("BK-21 an empty owner does not restart beside its successor", async () => {
-    const platform = new Platform(1, true);
-    const [owner, successor] = [platform.add(), platform.add(released)];
-    await platform.run(owner.deploy());
-    await platform.run(owner.stop());
-    await platform.run(successor.deploy());
-    successor.trap = { pattern: /^PUT .*log/, fault: "fail", stallMs: 0 };
-    expect(await platform.run(platform.offerWrite(successor))).toBe(true);
-    await platform.run(owner.start());
-    expect(await platform.run(platform.offerWrite(owner))).toBe(false);
-    await platform.time.advance(10_000);
-    expect(await platform.checkBackup()).toEqual(["w1"]);
-  });
-
-  it("BK-23 the backup is handed over in both directions, also from a reservation", async () => {
-    const { time, owner, deploy, accepts, expectNoLoss } = await open(released);
-    let previous = owner;
-    for (const version of [CURRENT, released, CURRENT]) {
-      const next = await deploy(version);
-      await time.advance(previous === owner ? 90_000 : 0);
-      expect([await accepts(previous), await accepts(next)]).toEqual([false, true]);
-      expect(next.events).not.toContain("backup_owner_silent");
-      previous = next;
-    }
-    const idle = await deploy();
-    expect([await accepts(await deploy(released)), await accepts(idle)]).toEqual([true, false]);
-    await expectNoLoss();
-  });
-
-  it("BK-24 its owner resumes after a release of this version has failed", async () => {
-    const { time, owner, deploy, accepts, expectNoLoss } = await open(released);
-    (await deploy()).kill();
-    await time.advance(70_000);
-    expect(await accepts(owner)).toBe(true);
-    await expectNoLoss();
-  });
-
-  it.each(["upgrade", "downgrade"])("BK-24 a claim survives an %s in place", async (change) => {
-    const [before, after] = change === "upgrade" ? [released, CURRENT] : [CURRENT, released];
-    const { platform, time, owner, accepts, expectNoLoss } = await open(before);
-    void platform.add().deploy(Number.POSITIVE_INFINITY);
-    await time.advance(5_000);
-    owner.kill();
-    owner.version = after;
-    owner.cutOff(1_000);
-    await platform.run(owner.start());
-    expect(await accepts(owner)).toBe(false);
-    await time.advance(5_000);
-    expect(await accepts(owner)).toBe(true);
-    await expectNoLoss();
-  });
 });

@@ -1,16 +1,19 @@
-import type { NodeArchive } from "../../../../pkg/backup/archive/node-archive.js";
-import type {
-  ArchiveSchedule,
-  ArchiveSource,
-  ObjectStore,
+import { NodeArchive } from "../../../../pkg/backup/archive/node-archive.js";
+import {
+  Archiver,
+  type ArchiveSchedule,
+  type ArchiveSource,
+  BackupError,
+  type ObjectStore,
   Repository,
 } from "../../../../pkg/backup/index.js";
+import { ClaimFile } from "../../../../pkg/backup/ownership/claim-file.js";
+import { grantOf, requestHandover } from "../../../../pkg/backup/ownership/request-handover.js";
 import { delay, type Logger } from "../../../../pkg/runtime/index.js";
 import type { NodeTime } from "../../../../pkg/simulation/node-time.js";
 import type { MemoryBucket } from "../../../support/backup/memory-bucket.js";
 import { type SeededRandom, SimDisk, type VirtualTime } from "../../../support/index.js";
 import { ListNode } from "./list-node.js";
-import type { Version } from "./versions.js";
 
 export interface World {
   readonly time: VirtualTime;
@@ -38,7 +41,6 @@ export class Instance {
   readonly node = new ListNode();
   readonly events: string[] = [];
   readonly name: string;
-  version: Version;
   phase: "restoring" | "starting" | "serving" | "stopping" | "stopped" | "discarded" = "restoring";
   latencyMs = 20;
   /** Without jitter, every request takes the whole latency. */
@@ -59,18 +61,17 @@ export class Instance {
     child: () => this.#logger,
   };
 
-  constructor(world: World, name: string, version: Version) {
+  constructor(world: World, name: string) {
     this.#world = world;
     this.name = name;
-    this.version = version;
     this.#disk = new SimDisk(world);
     this.#time = world.time.clock();
   }
 
   #deps() {
     const { random } = this.#world;
-    const repository: Repository = new this.version.Repository(this.#connect(), undefined, random);
-    const file = new this.version.ClaimFile(this.#disk, "/replication", "bucket");
+    const repository = new Repository(this.#connect(), undefined, random);
+    const file = new ClaimFile(this.#disk, "/replication", "bucket");
     return {
       repository,
       file,
@@ -89,12 +90,13 @@ export class Instance {
   async deploy(restoreMs = 0): Promise<void> {
     const deps = this.#deps();
     try {
-      const { catalog, save } = await this.version.takeOver(deps);
+      const granted = await requestHandover(deps).catch(() => undefined);
+      const { catalog, claim } = granted ?? grantOf(await deps.repository.catalog(), undefined);
       await delay(deps.timers, restoreMs);
       await this.node.restoreFrom(catalog, deps.repository, this.#newId(), deps.clock.wallMs());
-      await save(deps.file);
+      await deps.file.write(claim, deps.random);
     } catch (error) {
-      if (Object(error).name !== "BackupError") throw error;
+      if (!(error instanceof BackupError)) throw error;
       this.#world.trace(`${this.name} does not start: ${error}`);
       return this.kill();
     }
@@ -103,17 +105,17 @@ export class Instance {
 
   async start(): Promise<void> {
     const { schedule, runsUserCode, time } = this.#world;
-    const { node, version } = this;
+    const { node } = this;
     this.#world.trace(`${this.name} starts at ${node.entries.length}`);
     this.phase = "starting";
     this.#time = time.clock();
     this.#held = 0;
     node.begin(this.#newId());
     const { file, ...ports } = this.#deps();
-    const deps = { ...ports, ...schedule, schedule, runsUserCode, takeoverFile: file };
+    const deps = { ...ports, ...schedule, schedule, runsUserCode };
     const view = { term: node.term, isLeader: true };
     const startArchiver = (source: ArchiveSource) => {
-      const archiver = new version.Archiver({
+      const archiver = new Archiver({
         ...deps,
         source,
         origin: { clusterId: "nornicdb", nodeId: "a", model: "list" },
@@ -125,7 +127,7 @@ export class Instance {
       return Object.assign(archiver, { close: () => {} });
     };
     const applied = () => node.getWALPosition();
-    this.archive = new version.NodeArchive({
+    this.archive = new NodeArchive({
       ...deps,
       host: { view: () => view, applied, isDrained: () => this.#held === 0 },
       log: node,
@@ -173,11 +175,8 @@ export class Instance {
   async stop(): Promise<boolean> {
     this.#world.trace(`${this.name} stops`);
     this.phase = "stopping";
-    const logged = this.events.length;
     const hasFailed = await this.archive?.stop(6_000).catch(() => true);
-    // 689cf09 only logs the failure.
-    const hasLogged = !this.archive?.activate && this.events.includes("backup_incomplete", logged);
-    if (hasFailed || hasLogged) this.#world.onCutOff(this, 0);
+    if (hasFailed) this.#world.onCutOff(this, 0);
     else this.#world.onCleanStop(this);
     this.#exit();
     return !hasFailed;
@@ -205,7 +204,6 @@ export class Instance {
     const world = this.#world;
     const { time, random, bucket } = world;
     const timers = this.#time;
-    const { BackupError } = this.version;
     const unavailable = () => new BackupError("BACKUP_UNAVAILABLE", "access denied", "retry");
     let lostResponse: string | undefined;
     const drawLatencyMs = () => (this.hasJitter ? random.below(this.latencyMs) : this.latencyMs);

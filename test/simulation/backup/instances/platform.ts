@@ -5,7 +5,6 @@ import { MemoryBucket } from "../../../support/backup/memory-bucket.js";
 import { type SeededRandom, seededRandom, VirtualTime } from "../../../support/index.js";
 import { Instance, type World } from "./instance.js";
 import { ListNode } from "./list-node.js";
-import { CURRENT, type Version } from "./versions.js";
 
 interface Write {
   readonly by: Instance;
@@ -48,9 +47,9 @@ export class Platform implements World {
     };
   }
 
-  add(version: Version = CURRENT): Instance {
-    const name = `${version === CURRENT ? "i" : "old"}${this.instances.length}`;
-    const instance = new Instance(this, name, version);
+  add(): Instance {
+    const name = `i${this.instances.length}`;
+    const instance = new Instance(this, name);
     this.instances.push(instance);
     return instance;
   }
@@ -91,7 +90,7 @@ export class Platform implements World {
 
   onCleanStop(instance: Instance): void {
     const missing = this.writes.find(({ by, isStored }) => by === instance && !isStored);
-    if (missing && instance.version === CURRENT)
+    if (missing)
       this.report(`${instance.name} stops cleanly, although only it has ${missing.value}`);
   }
 

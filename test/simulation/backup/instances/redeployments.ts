@@ -1,6 +1,5 @@
 import type { Instance, Trap } from "./instance.js";
 import { Platform } from "./platform.js";
-import { CURRENT, type Version } from "./versions.js";
 
 const STEPS = 7;
 const RUNNING = ["restoring", "starting", "serving"] as const;
@@ -19,14 +18,12 @@ const RECOVERY_MS = 120_000;
 /** One random sequence of deployments, stops, restarts and faults, under writes. */
 class Redeployments {
   readonly platform: Platform;
-  readonly #versions: readonly Version[];
   readonly #latencyMs: number;
   /** The releases that fail before they get a write. */
   readonly #failing = new Set<Instance>();
 
-  constructor(seed: number, versions: readonly Version[]) {
+  constructor(seed: number) {
     this.platform = new Platform(seed);
-    this.#versions = versions;
     this.#latencyMs = this.platform.random.pick([5, 60, 60, 400]);
     this.platform.bucket.pageObjects = this.platform.random.pick([1_000, 1_000, 1_000, 16]);
   }
@@ -34,7 +31,7 @@ class Redeployments {
   async run(): Promise<void> {
     const { platform } = this;
     const { random, time } = platform;
-    const first = platform.add(random.pick(this.#versions));
+    const first = platform.add();
     await platform.run(first.deploy());
     first.latencyMs = this.#latencyMs;
     for (let step = 0; step < STEPS; step += 1) {
@@ -75,7 +72,7 @@ class Redeployments {
   #deploy(): void {
     const { platform } = this;
     const { random } = platform;
-    const instance = platform.add(random.pick(this.#versions));
+    const instance = platform.add();
     instance.latencyMs = this.#latencyMs;
     if (random.chance(1, 4)) this.#setTrap(instance);
     const fate = random.below(6);
@@ -103,8 +100,7 @@ class Redeployments {
       platform.activated?.by.phase === "serving" ||
       platform.inPhase("restoring", "starting", "stopping").length > 0;
     if (!(await this.#untilWritable(mustResume))) {
-      // 689cf09 takes every later timeline for a successor.
-      if (mustResume() && this.#versions.length === 1) platform.report("no instance resumes");
+      if (mustResume()) platform.report("no instance resumes");
       void platform.add().deploy();
       if (!(await this.#untilWritable(() => true))) platform.report("a restart does not help");
     }
@@ -125,8 +121,8 @@ class Redeployments {
   }
 }
 
-export async function simulateRedeployments(seed: number, versions = [CURRENT]): Promise<Platform> {
-  const simulation = new Redeployments(seed, versions);
+export async function simulateRedeployments(seed: number): Promise<Platform> {
+  const simulation = new Redeployments(seed);
   await simulation.run();
   return simulation.platform;
 }
