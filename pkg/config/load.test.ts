@@ -307,9 +307,8 @@ describe("loadConfig", () => {
     expect(sentences({ ...env, NORNICDB_CLUSTER_SECRET: "0123456789abcdef" })).toBe("");
   });
 
-  it("warns about an empty file", () => {
-    const { warnings } = loadConfig({ file: { text: "\n", path: "n.yaml" } });
-    expect(renderProblems(warnings)).toContain("n.yaml: is empty");
+  it("refuses an empty file, with which a member would run alone", () => {
+    expect(() => loadConfig({ file: { text: "\n", path: "n.yaml" } })).toThrow("n.yaml: is empty");
     expect(loadConfig({ file: { text: "# nothing yet\n", path: "n.yaml" } }).warnings).toEqual([]);
   });
 

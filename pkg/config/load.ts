@@ -201,12 +201,13 @@ export function isSettingName(text: string): text is SettingName {
   return (SETTING_NAMES as readonly string[]).includes(text);
 }
 
-function collectFile(options: LoadOptions, { given, problems, warnings }: Sources): void {
+function collectFile(options: LoadOptions, { given, problems }: Sources): void {
   if (!options.file) return;
   const { text, path: file } = options.file;
   if (text.trim() === "") {
-    const sentence = "is empty and sets nothing; check that it was copied completely";
-    warnings.push(problemOf(file, sentence));
+    const sentence =
+      "is empty and sets nothing; check that it was copied completely, or write a comment into it";
+    problems.push(problemOf(file, sentence));
   }
   const { values, faults } = readYaml(text, isSection);
   for (const { path, sentence } of faults) {
