@@ -1,0 +1,367 @@
+/**
+ * Every warning of the product, with the reason why it may remain one. A default that loses data,
+ * leaks it or gives a wrong answer needs another default or a refusal, not an entry here.
+ *
+ * A key is a log event, `problem CODE`, or a part of the source of a warning that has no name.
+ */
+
+const RETRIED = "The operation changed nothing and is repeated; the log keeps the writes.";
+const TRANSFER = "A snapshot is installed only whole and verified, and the transfer is repeated.";
+const FENCED = "A node without the right to lead acknowledges no write.";
+const UNCHANGED_LEADER = "The leadership stays where it was, and no write is affected.";
+const UNCOMPARED = "A comparison of replicas is postponed, and their data stays as it is.";
+const NO_SPACE = "A write that does not fit is refused; acknowledged ones are in the log.";
+const KEPT = "The replaced data is kept, and the warning says where.";
+const MODE = "The writes were unacknowledged or beyond the sync mode's promise, and are kept.";
+const RESOURCES = "A lack of resources delays or fails requests, and changes no result.";
+const CLOCK = "Leases use monotonic clocks, and conflicts that a clock decides are listed.";
+const SUPERVISED = "The supervisor restarts or moves the application; its commits are in the log.";
+const ALIAS = "The value takes effect under its proper name.";
+const EXAMINED = "It describes what doctor could examine, and changes nothing.";
+const RELAYED = "It passes on a warning that has its own entry.";
+const AS_WRITTEN = "The values are imported as the file has them.";
+const CERTIFICATE = "Whoever verifies an invalid certificate refuses the connection.";
+const REFUSED_CLIENT = "The connection or request is refused.";
+
+/** Why the default harms nothing. */
+export const HARMLESS: Readonly<Record<string, string>> = {
+  // Leadership and membership
+  arbiter_lost: FENCED,
+  authority_lost: FENCED,
+  claim_failed: FENCED,
+  fenced: FENCED,
+  lease_lost: FENCED,
+  removed: FENCED,
+  primary_lost: "It begins a failover, in which a promotion needs more evidence than silence.",
+  promise_not_stored: "The node withholds the promise that it could not keep across a restart.",
+  standby_out_of_sync: "The standby is excluded from automatic failover.",
+  switchover_failed: UNCHANGED_LEADER,
+  transfer_failed: UNCHANGED_LEADER,
+  application_takeover_failed: UNCHANGED_LEADER,
+  slow_leader: "The successor has the whole log before it leads.",
+  failover_pause_unreadable: "Automatic failover is on, and keeps the sync mode's promise.",
+  failover_resumed: "It reports the return to the default.",
+  history_unwritten: "The history serves only diagnosis.",
+  disk_renewed: "The member has no vote until it has caught up.",
+  message_refused: "The message has no effect.",
+  problem_persists: "It logs a problem that is more severe than a warning.",
+  salvaged: MODE,
+  tail_salvaged: MODE,
+  "problem writes_left_behind": MODE,
+  "problem no_primary_region": "The cluster remains one Raft group until the conversion ends.",
+  "earlier-releases.ts const severity": "It passes on a warning of an older member.",
+
+  // Regions and clocks
+  region_unreachable: "Changes are retained for the region, or it later merges the state.",
+  region_past_retention: "The region merges the whole state instead of the dropped changes.",
+  region_facts_unknown: RETRIED,
+  region_waits: "Writes are refused until all members can take part.",
+  "problem region_waiting": "The changes are retained until the other region can apply them.",
+  region_clock_ahead: CLOCK,
+  clock_skew: "The log's time is the same on all replicas, and never moves back.",
+  "problem clock_skew": CLOCK,
+  "`the clock of ${show(id)}": CLOCK,
+  "is before the last write at": CLOCK,
+
+  // Log, storage and snapshots
+  wal_tail_cut: "The truncated writes never became durable, so this node did not confirm them.",
+  "it truncates the torn tail": "The torn writes never became durable.",
+  wal_full: NO_SPACE,
+  stopped_behind: NO_SPACE,
+  storage_behind: NO_SPACE,
+  free_space_unknown: NO_SPACE,
+  "[replication] Refusing writes": NO_SPACE,
+  "is writable, ${bytesText(free)} free": NO_SPACE,
+  checkpoint_failed: RETRIED,
+  compaction_failed: RETRIED,
+  snapshot_failed: RETRIED,
+  storage_rolled_back: RETRIED,
+  storage_check_postponed: "Only a check is postponed.",
+  storage_mended: "The data was rebuilt from its records, or a stored hash proves it correct.",
+  entry_refused: "The write has no effect, and its client gets the error.",
+  skip_not_saved: "The member that made the decision keeps it, and reports it again.",
+  snapshot_restarted: TRANSFER,
+  snapshot_sent: TRANSFER,
+  snapshot_source_failed: TRANSFER,
+  snapshot_stage_failed: TRANSFER,
+  "snapshot-receiver.ts const level": TRANSFER,
+  numeric_key_kept: "The key keeps its stored value.",
+  numeric_key_duplicated: "The table keeps its stored values.",
+
+  // Verification
+  content_not_fixed: UNCOMPARED,
+  content_not_released: UNCOMPARED,
+  digest_failed: UNCOMPARED,
+  flush_failed: UNCOMPARED,
+  replica_not_compared: UNCOMPARED,
+  dump_failed: "The report serves only diagnosis.",
+  copy_failed: "The replica that waits for the snapshot serves nothing until it is repaired.",
+  replica_not_repaired: "The replica serves nothing until it is repaired.",
+  "no repair can start": "A replica that needs a repair serves nothing until then.",
+  replica_repaired: KEPT,
+  data_set_aside: KEPT,
+  state_not_kept: "The state was unreadable, and a healthy replica replaces it.",
+  state_overruled: "The replica serves nothing until it has the leader's state.",
+
+  // State machines
+  command_undone: "The replica rebuilds its state without the command, as the leader did.",
+  "problem command_failed": "The command changed nothing, and its client got the error.",
+  rebuilds_repeated: "A rebuild takes time, and restores the state before the command.",
+  leader_task_failed: "The task got the error of its write, and is restarted on the leader.",
+  outcomes_not_recorded: "The record is only a check of the replay; the log is complete.",
+  sqlite_call_unchecked: "The record is only a check of the replay; the log is complete.",
+  "problem snapshot_incomplete": "The snapshot is not used, and the log is kept instead.",
+
+  // Backups
+  backup_awaited: "The empty node waits instead of starting a new database.",
+  backup_gap: "The data is intact, and the backup continues from a new snapshot.",
+  "has no backup yet": "The node writes the first one when it starts.",
+
+  // SQLite and applications
+  sqlite_locked: "Writes wait for the lock.",
+  sqlite_open_waiting: "The application waits instead of using an incomplete database.",
+  sqlite_pipe_unavailable: "Statements take a slower path to the same writer.",
+  sqlite_readers_ended: "The readers get an error, and no write is affected.",
+  sqlite_socket_unavailable: "Other processes get an error when they open the database.",
+  sqlite_table_unsupported: "The statements fail instead of letting replicas differ.",
+  sqlite_foreign_keys_enforced: "The schema declares these actions, as better-sqlite3 runs them.",
+  "belongs to the database in": "The node gets its data from a peer or a backup, or refuses.",
+  application_deposed: SUPERVISED,
+  application_exited: SUPERVISED,
+  application_killed: SUPERVISED,
+  application_not_serving: SUPERVISED,
+  application_resumed: SUPERVISED,
+  application_takeover: SUPERVISED,
+  "problem application_unstable": SUPERVISED,
+  file_set_aside: KEPT,
+  "problem files_set_aside": KEPT,
+  files_not_supplied: "That member keeps the files that the log lacks, and reports them.",
+
+  // Listeners and resources
+  bolt_plain_refused: REFUSED_CLIENT,
+  postgres_plain_refused: REFUSED_CLIENT,
+  sign_in_refused: REFUSED_CLIENT,
+  transport_rejected: REFUSED_CLIENT,
+  bolt_off: "The node serves no Bolt and advertises none; an explicit address fails the start.",
+  port_not_shared: "Each worker's node has its own port, so no port answers for two nodes.",
+  memory_pressure: RESOURCES,
+  query_thread_lost: RESOURCES,
+  read_cache_full: RESOURCES,
+  slow_query: RESOURCES,
+  "use a faster or dedicated disk": RESOURCES,
+  'name: "memory"': RESOURCES,
+  'name: "open files"': RESOURCES,
+  "is raised to its minimum": "The node gets the memory that it needs to work.",
+  "exceeds the container's limit": "A killed node recovers its acknowledged writes from the log.",
+  "bytes by the memory budget": RESOURCES,
+  "the certificate in ${path} expires": CERTIFICATE,
+  "the certificate in ${path} expired": CERTIFICATE,
+  "is not valid before": CERTIFICATE,
+  "its extendedKeyUsage lacks": CERTIFICATE,
+  "cannot write ${directory}": "A node that cannot write its directory does not start.",
+
+  // Settings and doctor
+  option_renamed: ALIAS,
+  "is an alias of ${environmentName": ALIAS,
+  "is an alias of ${own}": ALIAS,
+  environment_not_read: "Variables that decide where the data is, or who has copies, are refused.",
+  "dataDir is undefined": "The graph is kept, in the default directory.",
+  "was examined through its data directory": EXAMINED,
+  "does not run on the files in": EXAMINED,
+  'detail: "is not running"': EXAMINED,
+  "without a fixed HTTP port": EXAMINED,
+
+  // Imports and exports
+  "is read as strings, because ${loss}": AS_WRITTEN,
+  "is read as strings, ${stats.doubt}": AS_WRITTEN,
+  "is not written as an integer": AS_WRITTEN,
+  "like its stored values": AS_WRITTEN,
+  "the apostrophes around the values": AS_WRITTEN,
+  "seems to be a total": AS_WRITTEN,
+  "rows without values are imported": AS_WRITTEN,
+  "rows that equal the header are imported": AS_WRITTEN,
+  "which resemble rows": "The field is read as RFC 4180 defines it.",
+  "changes from ${describeType(old)}": AS_WRITTEN,
+  "is imported as string, but": AS_WRITTEN,
+  "adds a relationship between nodes": AS_WRITTEN,
+  "because their types differ": "The common type holds every value of each file.",
+  "which are read as null": "The other values are not text, so the markers are no values.",
+  "has digit groups": "Other columns show the decimal separator; otherwise the import asks.",
+  "is read with a decimal point": "The digits stay as written; a column in doubt is refused.",
+  "skipped the text above line": "The text is a title that does not have the table's columns.",
+  "skipped empty rows or repeated headers": "These rows hold no values.",
+  "ignored the first column":
+    "It holds only integers, as row numbers are; other values are refused.",
+  "in JSON's notation": "APOC writes lists and points so, and the file has its header.",
+  "although neo4j-admin reads it as false":
+    "The header declares a boolean, and the text means true.",
+  "${ASSUMED_UTC}; the header": "The time of day is kept, in the zone that Neo4j assumes too.",
+  "${ASSUMED_UTC}; append": "The time of day is kept, in the zone that Neo4j assumes too.",
+  "is the direction; each edge": "The column is kept, and patterns match in both directions.",
+  "each undirected edge is one": "Patterns match a relationship in both directions.",
+  "were imported with ids that differ": "The header names ids, and the import follows it.",
+  "are not matched": "Ids of different groups are different ids, and no stored node changes.",
+  "was imported before": "Repeating an import adds no duplicates.",
+  "no rows were imported": "Repeating an import changes no stored table.",
+  "import-cypher.ts run.warn(resumeWarning": "The import continues after what it has committed.",
+  "sql-loader.ts run.warn(resumeWarning": "The import continues after what it has committed.",
+  "the table is new": "It shows the inferred columns.",
+  "run in the only database": "All statements run; a script for several databases is refused.",
+  "--append has no effect": "The ids or keys already decide which rows are new.",
+  "formulaWarning(cell)": "CSV holds the exact values, as programs need them, and as COPY writes.",
+
+  // Relays
+  "check-files.ts (warning ?": RELAYED,
+  "config-reloader.ts logger.log": RELAYED,
+  "serve.ts logger.log": RELAYED,
+  "renderProblems([problem])": RELAYED,
+  "renderProblems(warnings)": RELAYED,
+  "(violation.warning ?": RELAYED,
+  "load.ts warnings.push(...nameWarnings)": RELAYED,
+  "application-settings.ts warnings.push(line)": RELAYED,
+  "problems.ts const status": RELAYED,
+  "notifications.ts const word": RELAYED,
+  "column-survey.ts run.warn": RELAYED,
+  "housekeeper.ts this.#warn": RELAYED,
+  "graphml-input.ts this.#run.warn": RELAYED,
+  "import-cypher.ts run.warn(message)": RELAYED,
+  "printers.ts warn(": RELAYED,
+};
+
+const UNUSED = "The user set what this program or mode does not use.";
+const TOPOLOGY = "The user chose the number of nodes, the arbiter and the peers.";
+const UNEQUAL = "The user gave the members different settings.";
+const NOT_APPLIED = "The user changed a setting, and has not restarted or reloaded the node.";
+const SECOND_WRITER = "The user gave two instances the same backup URL.";
+const BACKUP =
+  "The user placed the backup in the data directory, changed its key or removed parts.";
+const PAST_THE_NODE = "The user let another program write to the file.";
+const OPTION = "The call passes an unusable option; one that protects a write is rejected.";
+
+/** Which explicit choice causes the warning. */
+export const CHOSEN: Readonly<Record<string, string>> = {
+  // Commands of an operator
+  entry_skipped: "nornicctl skip-entry.",
+  failover_paused: "nornicctl failover pause.",
+  "problem failover_paused": "nornicctl failover pause.",
+  "problem region_given_up": "nornicctl region give-up.",
+  region_repaired: "nornicctl region repair.",
+  replica_kept: "nornicctl verify --keep.",
+  "problem rejoin_pending": "nornicctl rejoin.",
+  "a rejoin is pending": "nornicctl rejoin.",
+  stop_forced: "A second signal; the next start recovers from the log.",
+  "problem protection_inactive": "The operator postpones upgrade finish, to be able to go back.",
+
+  // The deployment
+  fault_tolerance_limited: TOPOLOGY,
+  "problem fault_tolerance_limited": TOPOLOGY,
+  "add or remove one": TOPOLOGY,
+  "it bootstraps a new cluster without asking": "cluster.raft.bootstrap without remote regions.",
+  region_removed: "The user removed the region from cluster.remote_regions.",
+  learner_demoted: "cluster.raft.learner.",
+  learner_still_votes: "cluster.raft.learner.",
+  settings_differ: UNEQUAL,
+  "problem settings_differ": UNEQUAL,
+  "differs from this node's": UNEQUAL,
+  sqlite_versions_differ: "The user installed different versions of SQLite on the members.",
+  restart_needed: NOT_APPLIED,
+  "problem settings_changed": NOT_APPLIED,
+  "the running node reports no backup": NOT_APPLIED,
+  "problem secret_not_loaded": "The user removed the file; some deployments do so after the start.",
+  lock_not_shared: "The user put the data directory on a file system without shared locks.",
+  "appears to be in memory": "The user put the data directory on a file system in memory.",
+  "the graph is temporary": "The call omits dataDir and env, which asks for a temporary graph.",
+  "With the option network": "The call passes the option network.",
+
+  // Backups
+  backup_empty: "backup.restore_if_empty, with a backup that has no data yet.",
+  backup_owner_silent: "backup.restore_if_empty, which replaces an instance that does not respond.",
+  backup_handover: SECOND_WRITER,
+  backup_reclaimed: SECOND_WRITER,
+  backup_taken_over: SECOND_WRITER,
+  backup_warning: BACKUP,
+  "problem backup_at_risk": BACKUP,
+  "problem files_unencrypted":
+    "backup.url without a key; a generated one would be lost with the disk.",
+
+  // The application
+  result_changed: "The application changed a command's result, or its apply is not deterministic.",
+  sqlite_source_empty: "The option from names an empty file.",
+  sqlite_file_created: PAST_THE_NODE,
+  "problem sqlite_file_created": PAST_THE_NODE,
+  "problem sqlite_file_modified": PAST_THE_NODE,
+  "problem sqlite_source_differs": PAST_THE_NODE,
+  sqlite_file_unguarded: "The user denied the node write access to the file's directory.",
+  "problem sqlite_file_unguarded": "The user denied the node write access to the file's directory.",
+
+  // Settings and options without effect
+  "whyNoEffect(setting, values)": UNUSED,
+  "witness: has no effect on openGraph": UNUSED,
+  'report("hrana.addr"': UNUSED,
+  "hrana.addr has no effect": UNUSED,
+  "sqlite_file has no effect": UNUSED,
+  "cluster.release_id has no effect": UNUSED,
+  "${unsupported.snapshotSettings}": UNUSED,
+  "has no effect: ${reason}": UNUSED,
+  'report("bolt.tls_level"': UNUSED,
+  'report("cluster.ha.sync_fallback"': UNUSED,
+  "isUsed ? undefined : true": UNUSED,
+  "only its tokens are accepted": "The user set both; the password admits nobody.",
+  "(refused ? problems : warnings)": "The user set an unknown variable; a misspelling is refused.",
+  "with whitespace or a comment in its name": "The user's env file has such a name.",
+  "ignored beside this configuration": "The call passes a finished configuration.",
+  "is ignored: options": OPTION,
+  "is ignored: it ${problem}": OPTION,
+  "is ignored: it must be": OPTION,
+  "requestId is ignored": "The command has its own request id, which takes effect.",
+
+  // Imports and exports
+  "--header replaces line": "--header.",
+  "some rows have too few fields": "--pad-short-rows.",
+  "ignored values in columns without a name": "--ignore-extra-columns.",
+  "this format omits the": "The user chose a format that holds only a graph, or only tables.",
+  "this format omits indexes": "The user chose a format without a schema.",
+  "so it cannot be imported": "The user's --query returns such values, and all are written.",
+};
+
+const FILES = "A response can precede the replication of the application's files.";
+const WRONG_FILE = "The application can acknowledge writes to a database that is not replicated.";
+const GUARD = "A job that copies the application's file saves the guard file, and does not fail.";
+const GRAPHML = "The import drops a part of a GraphML file that a property graph cannot hold.";
+const FIELDS = "Commands run on a stored state that lacks a field, and can compute NaN.";
+
+/** Defaults that can still do harm. Each needs another default or a refusal. */
+export const KNOWN_GAPS: Readonly<Record<string, string>> = {
+  // An application's files
+  files_unlisted: "A failover loses the files that no setting lists.",
+  "problem files_unlisted": "A failover loses the files that no setting lists.",
+  "files has no effect": "Without run, a failover loses the listed files too.",
+  file_failed: "A commit succeeds although its file is not replicated.",
+  files_not_replicated: "Commits succeed while the format level allows no replicated files.",
+  "problem files_behind": FILES,
+  application_unreplicated: WRONG_FILE,
+  "was written, but is not replicated": WRONG_FILE,
+  "so it replicates nothing": WRONG_FILE,
+  sqlite_file_guarded: GUARD,
+  "problem backup_missing": GUARD,
+
+  // The default data directory
+  "loaded.dataDirWarning": "A deployment that keeps only the application's file loses the data.",
+  "The data is in ${directory}": "A deployment or a build can delete the working directory.",
+
+  // State machines
+  state_returned: "A command whose apply returns a new state is acknowledged without effect.",
+  validate_ambiguous: "A command is accepted although null may mean that it is invalid.",
+  state_field_missing: FIELDS,
+  "problem state_field_missing": FIELDS,
+  commands_unchecked: "During a rollout, a new command can reach members that do not know it.",
+  constraint_ineffective: "A constraint that an early release did not enforce stays unenforced.",
+
+  // Imports
+  "although nodes of ${label} have such values too": "The import guesses the endpoints' label.",
+  "ignored the unknown fields": "The import drops fields of a record that it does not know.",
+  "nested graphs are flattened": GRAPHML,
+  "ports are ignored": GRAPHML,
+  "data with XML markup": GRAPHML,
+  "the data of the graph itself": GRAPHML,
+};
