@@ -49,15 +49,9 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   };
   const stopping = new AbortController();
   void signalled.then(() => stopping.abort(new ReplicationError("SHUTTING_DOWN", "signalled")));
-  const server = await open(started, logger, stopping.signal).catch((error: unknown) => {
-    if (error instanceof ReplicationError && error.code === "SHUTTING_DOWN") return EXIT.ok;
-    logger.log("error", "start_failed", describeError(error));
-    recordStartFailure(config.dataDir, error);
-    if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
-    // A supervisor does not restart after a configuration error, and this address may come up late.
-    const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
-    return mayRecover ? EXIT.failed : EXIT.configuration;
-  });
+  const server = await open(started, logger, stopping.signal).catch((error: unknown) =>
+    reportFailedStart(error, config, logger),
+  );
   if (typeof server === "number") process.exit(server);
   tuneV8(isActiveActive(config));
   const reloader = new ConfigReloader({
@@ -99,6 +93,17 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   }
   logger.log("info", "stopped", "Stopped; all writes are on disk");
   process.exit(failure === undefined ? EXIT.ok : EXIT.internal);
+}
+
+/** @returns the exit code */
+function reportFailedStart(error: unknown, config: Config, logger: Logger): number {
+  if (error instanceof ReplicationError && error.code === "SHUTTING_DOWN") return EXIT.ok;
+  logger.log("error", "start_failed", describeError(error));
+  recordStartFailure(config.dataDir, error);
+  if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
+  // A supervisor does not restart after a configuration error, and this address may come up late.
+  const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
+  return mayRecover ? EXIT.failed : EXIT.configuration;
 }
 
 /** Records a failure, because root may be able to read a file that the node's user cannot. */
