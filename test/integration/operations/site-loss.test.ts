@@ -53,7 +53,8 @@ async function deploy(mode: "raft" | "multi_region", sizes: readonly number[], h
     regions,
     voters: regions.eu,
     primaryRegion: "eu",
-    bootstrap: "once",
+    // RA-63: with `once`, a single voter would add no learner.
+    bootstrap: mode === "raft" && sizes[0] === 1 ? undefined : "once",
   } as const;
   const learner = {
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",

@@ -31,7 +31,12 @@ function settingsOf(arrangement: Arrangement, names: readonly string[], name: st
         .map((one) => `${siteOf(one)}:${addressOf(one)}`)
         .join(),
     };
-  if (siteOf(name) === "eu") return { NORNICDB_CLUSTER_RAFT_PEERS: listOf(local) };
+  if (siteOf(name) === "eu")
+    return {
+      NORNICDB_CLUSTER_RAFT_PEERS: listOf(local),
+      // RA-63: with `once`, a single voter would add no learner.
+      ...(local.length === 1 && { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" }),
+    };
   return {
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
     NORNICDB_CLUSTER_RAFT_PEERS: "",
