@@ -85,6 +85,7 @@ it("NC-58 doctor restores the writes that only the backup of an emptied region h
   await cluster.put(remote);
   await loseDiskAfterUpload(remote);
   remote.network.heal();
+  await expect(remote.start()).rejects.toThrow("no new database was started");
   expect(await doctor(remote)).toMatchObject({
     exit: 2,
     out: expect.stringMatching(/step 1 +nornicctl rebuild backup/),
