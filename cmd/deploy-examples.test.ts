@@ -24,7 +24,7 @@ describe("examples/deploy", () => {
     for (const node of nodes) {
       const { config, warnings } = loadSettings({ env: { ...IMAGE, ...node }, flags: {} });
       const { nodeId, cluster } = config;
-      expect(warnings.map(({ setting }) => setting)).toEqual(["NORNICDB_CLUSTER_SECRET"]);
+      expect(warnings).toEqual([]);
       const initialVoters = node.NORNICDB_CLUSTER_RAFT_PEERS?.split(",");
       expect(initialVoters).toHaveLength(3);
       expect(initialVoters).toContain(`${nodeId}:${formatHostPort(cluster.advertise)}`);
@@ -66,7 +66,7 @@ describe("examples/deploy", () => {
   it("kubernetes.yaml with TLS points nornicctl at HTTPS", () => {
     const env = { ...IMAGE, ...kubernetesNodes(TLS_CONTAINER)[0] };
     const { config, warnings } = loadSettings({ env, flags: {} });
-    expect([config.clientTls.enabled, warnings.length]).toEqual([true, 1]);
+    expect([config.clientTls.enabled, warnings]).toEqual([true, []]);
     expect(env.NORNICDB_ENDPOINT).toBe(`https://${formatHostPort(config.http.advertise!)}`);
   });
 

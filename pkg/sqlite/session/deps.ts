@@ -14,7 +14,10 @@ export type WithReaders = <T>(
 
 /** What a connection needs of its node. */
 export interface ConnectionDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
-  readonly replicator: Pick<AnyReplicator, "order" | "onEvent" | "leaderId" | "nodeId">;
+  readonly replicator: Pick<
+    AnyReplicator,
+    "order" | "onEvent" | "isLeader" | "leaderId" | "nodeId"
+  >;
   readonly sender: Sender;
   readonly localWriter: LocalWriter;
   readonly feed: CommandFeed;
