@@ -419,10 +419,8 @@ function addRollout(program: Command, { io, online }: Actions): void {
     );
 }
 
-function addUpgradeCommands(program: Command, { io, print, online }: Actions): void {
-  const upgrade = program
-    .command("upgrade")
-    .description("shows, finishes and reverts a rolling upgrade");
+function addUpgradeCommands(program: Command, { online }: Actions): void {
+  const upgrade = program.command("upgrade").description("shows and finishes a rolling upgrade");
   upgrade
     .command("status")
     .description("shows the format level and what each member supports; exit 2 if one is too old")
@@ -431,12 +429,6 @@ function addUpgradeCommands(program: Command, { io, print, online }: Actions): v
     .command("finish")
     .description("raises the format level; members cannot be downgraded afterwards")
     .action(online(upgradeFinish));
-  withSettings(upgrade.command("revert"))
-    .description("converts the store of a stopped node back to the layout of older versions")
-    .action(async (options: SettingsOptions) => {
-      const { upgradeRevert, settingsFrom } = await offlineCommands();
-      print(await upgradeRevert(settingsFrom(options, io), io));
-    });
 }
 
 function addStandbyCommands(program: Command, { online }: Actions): void {

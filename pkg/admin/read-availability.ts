@@ -1,5 +1,4 @@
 import type { Config } from "../config/index.js";
-import { problemsOf } from "../replication/health/earlier-releases.js";
 import type { Health, Replicator } from "../replication/index.js";
 import { isLocalLevel } from "../replication/replicator.js";
 
@@ -40,7 +39,7 @@ export function readAvailability(
 
   return async (health) => {
     // Its data no longer changes.
-    if (problemsOf(health).some(({ code }) => code === "removed")) return false;
+    if (health.problems.some(({ code }) => code === "removed")) return false;
     if (mode === "standalone" || isLocalLevel(level)) return true;
     if (health.leaderId === null)
       return mode !== "ha_standby" && health.lagMs < ELECTIONS_AWAITED * raft.electionTimeoutMs;

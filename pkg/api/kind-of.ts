@@ -33,9 +33,7 @@ export function kindOf(machine: StateMachine): StateKind {
   const hasGuards = !runsUserCode || machine.commandRules === "graph";
   const salvageReplay = hasGuards ? undefined : kind.unsupported.salvageReplay;
   const unsupported = { ...kind.unsupported, skipEntry, salvageReplay };
-  // A wrapper around the graph may add versions.
-  const isVersioned = runsUserCode ? undefined : kind.isVersioned;
-  return { ...kind, runsUserCode, commandRules, unsupported, isVersioned };
+  return { ...kind, runsUserCode, commandRules, unsupported };
 }
 
 function undeclaredKind({ regions, commandRules }: StateMachine): StateKind {

@@ -8,7 +8,7 @@ import { FILES } from "./layout.js";
 export const IDENTITY_FILE = FILES.identity;
 const BYTES_MAX = 64 * 1024;
 const FORMAT = 1;
-/** The same fields. Releases before 0.4.0 refuse it. */
+/** The same fields. Releases 0.4.0 to 0.9.0 wrote it for an application's state. */
 const FORMAT_WITH_VERSIONS = 2;
 
 export interface StoredIdentity {
@@ -23,8 +23,6 @@ export interface StoredIdentity {
   readonly state?: string | undefined;
   /** The files that an application's own kind has declared. */
   readonly stateFiles?: readonly string[] | undefined;
-  /** Set once an application's state machine has reached format level 8. */
-  readonly hasVersions?: true;
 }
 
 /**
@@ -91,19 +89,6 @@ export async function renewDiskId(
   const diskId = newDiskId(random);
   await writeIdentity(fileSystem, directory, { ...identity, diskId });
   return diskId;
-}
-
-/**
- * Closes the directory to releases before 0.4.0. They ignore `level` entries in an application's
- * log, and would silently omit a migration or the command that such an entry carries.
- */
-export async function refuseEarlierReleases(
-  fileSystem: FileSystem,
-  directory: string,
-): Promise<void> {
-  const identity = readIdentity(fileSystem, `${directory}/${IDENTITY_FILE}`);
-  if (identity.hasVersions) return;
-  await writeIdentity(fileSystem, directory, { ...identity, hasVersions: true });
 }
 
 function newDiskId(random: Random): string {
@@ -190,9 +175,8 @@ export function readIdentity(fileSystem: FileSystem, path: string): StoredIdenti
     const { stored, nodeId, ...kind } = readFields(fileSystem, path);
     const { format, cluster_id: clusterId, disk_id: diskId } = stored;
     const known = typeof clusterId === "string" && typeof diskId === "string" && diskId !== "";
-    const hasVersions = format === FORMAT_WITH_VERSIONS;
-    if ((format === FORMAT || hasVersions) && nodeId !== undefined && known)
-      return { nodeId, clusterId, diskId, ...kind, ...(hasVersions && { hasVersions }) };
+    if ((format === FORMAT || format === FORMAT_WITH_VERSIONS) && nodeId !== undefined && known)
+      return { nodeId, clusterId, diskId, ...kind };
     throw new Error(`format ${String(format)}`);
   } catch (cause) {
     throw new ReplicationError(
@@ -212,7 +196,7 @@ export function writeIdentity(
   identity: StoredIdentity,
 ): Promise<void> {
   return writeFields(fileSystem, directory, {
-    format: identity.hasVersions ? FORMAT_WITH_VERSIONS : FORMAT,
+    format: FORMAT,
     node_id: identity.nodeId,
     cluster_id: identity.clusterId,
     disk_id: identity.diskId,

@@ -302,9 +302,9 @@ export interface Health {
   /**
    * Everything that this node finds wrong, causes first. `state`, `reason` and `healthy` derive from
    * it. While there is a leader, only that node examines the other members, the regions and the
-   * backup. It can be absent from another node's report during an upgrade.
+   * backup.
    */
-  readonly problems?: readonly HealthProblem[] | undefined;
+  readonly problems: readonly HealthProblem[];
   /**
    * Why clients should not be routed here yet: the node has not applied what the leader had
    * committed at first contact, is stalled, or is installing a snapshot. Null or absent otherwise.

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Entries } from "../../test/contract/entries.js";
 import { storeFormat, storeRows } from "../../test/support/store-rows.js";
+import { revertLayout } from "../../test/support/text-key-layout.js";
 import { type Awaitable, NO_POSITION } from "../base/index.js";
 import { type ContentCheck, isValidContent } from "../replication/ports/index.js";
 import { LEVEL_NEWEST } from "./apply/format-level.js";
 import type { Operation } from "./graph/graph.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
 import { openConnection } from "./sqlite/connection.js";
-import { TEXT_KEY_LEVEL_MAX } from "./sqlite/layout/versions.js";
+import { keepingLayout } from "./sqlite/layout/convert-store.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
-import { keepingLayout, revertLayout } from "./store-layout.js";
 
 let folder: string;
 let path: string;
@@ -25,7 +25,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 
 const VECTOR = Array.from({ length: 96 }, (_, at) => Math.sin(at + 1));
 const files = () => readdirSync(folder).filter((name) => !name.endsWith(".db.lock.kernel"));
-const revert = () => revertLayout(path, () => {});
+const revert = () => revertLayout(path);
 const check = async (storage: SqliteStorage) => (await storage.content?.check?.()) as ContentCheck;
 
 async function using<T>(
@@ -78,18 +78,17 @@ function change(sql: string): void {
 
 const hasBlob = (rows: readonly unknown[] = []) => rows.flat().some(Buffer.isBuffer);
 
-test.each([2, 3, 4])("ST-80 a store of level %i converts both ways without loss", async (level) => {
+test.each([2, 3, 4])("ST-80 a store of level %i converts without loss", async (level) => {
   await fill(level);
   const content = await using(contentOf);
   expect(content.isValid).toBe(true);
-  expect(await revert()).toEqual({ layout: 1, level, isChanged: true });
+  revert();
   const old = storeRows(path);
   expect([storeFormat(path), hasBlob(old.nodes), hasBlob(old.applied)]).toEqual([
     level,
     false,
     false,
   ]);
-  expect(await revert()).toMatchObject({ isChanged: false });
 
   const events: string[] = [];
   const logger = {
@@ -100,7 +99,7 @@ test.each([2, 3, 4])("ST-80 a store of level %i converts both ways without loss"
   expect([events[0], events.at(-1)]).toEqual(["storage_converting", "storage_converted"]);
   const { nodes, applied } = storeRows(path);
   expect([storeFormat(path), hasBlob(nodes), hasBlob(applied)]).toEqual([200 + level, true, true]);
-  await revert();
+  revert();
   expect(storeRows(path)).toEqual(old);
   expect(files()).toEqual(["graph.db"]);
 });
@@ -111,19 +110,17 @@ test.each([
   ["DELETE FROM nodes WHERE id = 'n7'", { shards: [expect.any(Number)] }],
   ["DELETE FROM node_labels WHERE node_id = 'n7'", { lookUps: 1 }],
   ["UPDATE applied SET effects = replace(effects, 'n7', 'm7')", { other: [expect.any(String)] }],
-])("ST-81 corruption is still detected after each conversion: %s", async (sql, findings) => {
+])("ST-81 corruption is still detected after the conversion: %s", async (sql, findings) => {
   await fill();
-  await revert();
+  revert();
   change(sql);
-  expect(await using(check)).toMatchObject(findings);
-  await revert();
   expect(await using(check)).toMatchObject(findings);
 });
 
 test("ST-81 a flipped bit in an id is repaired before the converted store is used", async () => {
   await fill();
   const content = await using(contentOf);
-  await revert();
+  revert();
   change("UPDATE nodes SET id = 'o7' WHERE id = 'n7'");
   expect(await using(contentOf)).toEqual(content);
 });
@@ -139,7 +136,7 @@ test("DG-1 a corrupt compressed row of the history is detected", async () => {
 
 test("ST-80 a store that is refused, or that has no room to be converted, is unchanged", async () => {
   await fill();
-  await revert();
+  revert();
   const old = storeRows(path);
   await expect(using(check, { clusterId: "other" })).rejects.toThrow("belongs to cluster");
   const stats = fs.statfsSync(folder);
@@ -157,20 +154,13 @@ test("ST-80 a store that is refused, or that has no room to be converted, is unc
   expect(storeRows(path)).toEqual(old);
 });
 
-test("ST-82 a store whose level no older version supports is not reverted", async () => {
-  await fill();
-  change(`UPDATE meta SET value = ${201 + TEXT_KEY_LEVEL_MAX} WHERE key = 'format'`);
-  await expect(revert()).rejects.toMatchObject({ code: "CONFLICT" });
-  expect(storeFormat(path)).toBe(201 + TEXT_KEY_LEVEL_MAX);
-});
-
 test("ST-27 a newer layout is refused", async () => {
   await fill();
   change("UPDATE meta SET value = 302 WHERE key = 'format'");
   await expect(using(check)).rejects.toThrow("the store has layout 3, this program reads up to 2");
 });
 
-test.each([2, LEVEL_NEWEST])("ST-82 a snapshot at level %i suits every member", async (level) => {
+test.each([2, LEVEL_NEWEST])("a snapshot at level %i has the current layout", async (level) => {
   await fill(level);
   const [file, restored] = [join(folder, "snapshot"), { path: join(folder, "restored.db") }];
   const content = await using(async (storage) => {
@@ -179,14 +169,14 @@ test.each([2, LEVEL_NEWEST])("ST-82 a snapshot at level %i suits every member", 
     await snapshot.close();
     return contentOf(storage);
   });
-  expect(storeFormat(file)).toBe(level <= TEXT_KEY_LEVEL_MAX ? level : 200 + level);
+  expect(storeFormat(file)).toBe(200 + level);
   await using((storage) => storage.restore(fs.createReadStream(file)), restored);
   expect(await using(contentOf, restored)).toEqual(content);
 });
 
 test("ST-16 a corrupt snapshot in the old layout is refused, not repaired", async () => {
   await fill();
-  await revert();
+  revert();
   change("UPDATE nodes SET id = 'o7' WHERE id = 'n7'");
   const restoring = using((storage) => storage.restore(fs.createReadStream(path)), {
     path: join(folder, "restored.db"),
@@ -195,11 +185,11 @@ test("ST-16 a corrupt snapshot in the old layout is refused, not repaired", asyn
   expect(files()).toEqual(["graph.db", "restored.db"]);
 });
 
-test.each(["read", "write"] as const)("an offline %s keeps the old layout", async (mode) => {
+test("an offline read keeps the old layout", async () => {
   await fill();
-  await revert();
+  revert();
   const old = storeRows(path);
-  const found = await keepingLayout(path, mode, (usable) => using(check, { path: usable }));
+  const found = await keepingLayout(path, (usable) => using(check, { path: usable }));
   expect(found).toMatchObject({ things: 198, damagedCount: 0 });
   expect(storeRows(path)).toEqual(old);
   expect(files()).toEqual(["graph.db"]);

@@ -51,7 +51,7 @@ export function serveHealthRequests(
 async function problemsOfMembers(replicator: ReplicatorClient): Promise<readonly HealthProblem[]> {
   const own = await replicator.health();
   const members = own.peers.map(({ id }) => id);
-  if (members.length === 0) return own.problems ?? [];
+  if (members.length === 0) return own.problems;
   // A member without a report counts as not examined.
   const diagnostics = await replicator
     .order(CLUSTER_DIAGNOSTICS_ACTION, {}, { timeoutMs: MEMBERS_TIMEOUT_MS })

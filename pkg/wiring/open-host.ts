@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import type { MessagePort } from "node:worker_threads";
-import { isNoSpace, type JsonValue, once } from "../base/index.js";
-import { refuseEarlierReleases } from "../data-dir/identity.js";
+import { type JsonValue, once } from "../base/index.js";
 import { holdsState } from "../data-dir/rejoin.js";
 import type { Overruling } from "../replication/abort/overruling.js";
 import { NodeHost } from "../replication/client/node-host.js";
@@ -17,12 +16,7 @@ import type {
   ToNode,
 } from "../replication/index.js";
 import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
-import {
-  type Entry,
-  type LogStore,
-  type StateMachine,
-  VERSIONS_LEVEL,
-} from "../replication/ports/index.js";
+import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
 import type { Mode as ModeName } from "../replication/replicator.js";
 import { SetAside } from "../replication/set-aside/index.js";
 import { StandaloneMode } from "../replication/standalone/mode.js";
@@ -89,7 +83,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
     const overruling = skipping?.aborting?.overruling;
     const setAside = openSetAside(deps, watched, overruling);
     const stateMachine = await withReplicas(deps, watched, log, setAside, overruling);
-    const level = await openLevel(deps, stateMachine);
+    const level = await FormatLevelCache.of(stateMachine);
     const links = new ClusterTransports(skipping?.member, skipping?.aborting?.member);
     const histories = openHistory(deps, log, level, skipping);
     const levelled = {
@@ -180,21 +174,6 @@ function openLog({ setup, limits, system, logger, metrics }: OpenHostDeps): Prom
     segmentBytesMax: system.hooks?.segmentBytesMax,
     segmentEntriesMax: limits.segmentEntries,
     clock,
-  });
-}
-
-function openLevel(
-  { setup, system }: OpenHostDeps,
-  stateMachine: StateMachine,
-): Promise<FormatLevelCache> {
-  let refusing: Promise<void> | undefined;
-  return FormatLevelCache.of(stateMachine, async ({ level }) => {
-    if (level < VERSIONS_LEVEL) return;
-    refusing ??= refuseEarlierReleases(system.fileSystem, setup.directory).catch((error) => {
-      // The next start tries again.
-      if (!isNoSpace(error)) throw error;
-    });
-    await refusing;
   });
 }
 

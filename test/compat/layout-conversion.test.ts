@@ -12,12 +12,12 @@ import {
   openSqliteStorage,
   type SqliteStorage,
 } from "../../pkg/storage/index.js";
-import { revertLayout } from "../../pkg/storage/store-layout.js";
 import { ROOT } from "../harness/nornicd.js";
 import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
 import { seededRandom } from "../support/index.js";
 import { repeated, scaled } from "../support/lane-sampling.js";
 import { storeFormat, storeRows } from "../support/store-rows.js";
+import { revertLayout } from "../support/text-key-layout.js";
 
 type Opener = (options: { path: string; threads: "single" }) => Promise<SqliteStorage>;
 
@@ -91,7 +91,7 @@ describe.each(LAYOUT_1_RELEASES)("a store of %s", (release) => {
         await storage.close();
         expect(found && isValidContent(found), JSON.stringify(found)).toBe(true);
         expect(readdirSync(path.dirname(file))).toEqual(["graph.db", "graph.db.lock.kernel"]);
-        await revertLayout(file, () => {});
+        revertLayout(file);
         expect(JSON.stringify(recordsOf(file)) === original, "every row is kept").toBe(true);
         rmSync(path.dirname(file), { recursive: true });
       }

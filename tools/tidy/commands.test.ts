@@ -31,7 +31,6 @@ const NOT_PRINTED = [
   "cmd/testing/cluster/command-line.ts",
   "cmd/testing/cluster/links.ts",
   "pkg/sqlite/listener/reader-process/reader-process.ts",
-  "pkg/replication/health/earlier-releases.ts",
 ];
 
 function textOf(node: ts.Node): string {

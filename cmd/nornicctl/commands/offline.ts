@@ -15,5 +15,4 @@ export { skipFailedEntry } from "./skip-entry.js";
 export { snapshotInfo } from "./snapshot/info.js";
 export { snapshotRestore } from "./snapshot/restore.js";
 export { snapshotSave, snapshotSaveOffline } from "./snapshot/save.js";
-export { upgradeRevert } from "./upgrade-revert.js";
 export { walCut, walInfo, walVerify } from "./wal.js";

@@ -1,5 +1,4 @@
 import { sh } from "../../../pkg/base/shell.js";
-import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
 import type { Client, Json } from "../client.js";
 import { ownReport } from "../health-reports.js";
 import { type CommandResult, timeText } from "../output.js";
@@ -25,7 +24,7 @@ export async function promote(client: Client, options: PromoteOptions): Promise<
 /** A promotion succeeds without a standby, but `sync` accepts no write then. */
 async function syncModeNote(client: Client): Promise<string> {
   const health: Json = await client.json("/health", { alsoOk: [503] }).catch(() => ({}));
-  const found = problemsOf(ownReport(object(health.replication))).find(
+  const found = ownReport(object(health.replication)).problems?.find(
     ({ code }) => code === "no_standby",
   );
   if (found === undefined) return "";

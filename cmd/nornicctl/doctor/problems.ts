@@ -1,6 +1,5 @@
 import { problem, problemIf } from "../../../pkg/replication/health/catalogue.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
 import type { HealthProblem } from "../../../pkg/replication/health/problem.js";
 import { needsAttention } from "../../../pkg/replication/health/verdict.js";
 import type { Health } from "../../../pkg/replication/replicator.js";
@@ -25,7 +24,7 @@ export async function examineNode(client: Client): Promise<NodeExamination> {
   if (health.node_id === undefined) throw unexpected(client, "/health");
   const own = ownReport(health);
   // A failed node runs no admin command, and its store may be closed.
-  if (own.state === "failed") return { health, problems: problemsOf(own) };
+  if (own.state === "failed") return { health, problems: own.problems ?? [] };
   const [failed] = list((await client.json("/readyz/storage", { alsoOk: [503] })).failed);
   const ofStore = problemIf("storage_unresponsive", failed && `the store: ${show(failed.reason)}`);
   return { health, problems: [...ofStore, ...(await withMembers(client, own))] };
@@ -35,23 +34,23 @@ async function withMembers(
   client: Client,
   own: Partial<Health>,
 ): Promise<readonly HealthProblem[]> {
+  const known = own.problems ?? [];
   const members = (own.peers ?? []).map(({ id }) => id);
-  if (members.length === 0) return problemsOf(own);
+  if (members.length === 0) return known;
   try {
     const diagnostics = Object.values(await client.json("/admin/accounts"));
     const reports = diagnostics.flatMap((one) => object(one).health ?? []) as Health[];
     // The request has repeated the rehearsals, which may have found more on this node too.
-    const known = problemsOf(own);
     const found = reports
       .filter(({ nodeId }) => nodeId === own.nodeId)
-      .flatMap(({ problems = [] }) => problems)
+      .flatMap(({ problems }) => problems)
       .filter(({ code }) => !known.some((one) => one.code === code));
     const others = reports.filter(({ nodeId }) => nodeId !== own.nodeId);
     return clusterProblems({ ...own, problems: [...known, ...found] }, others, members);
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     const cause = `the other members were not examined: ${error.message}`;
-    return [...problemsOf(own), problem("not_examined", cause, { remedy: { text: error.next } })];
+    return [...known, problem("not_examined", cause, { remedy: { text: error.next } })];
   }
 }
 

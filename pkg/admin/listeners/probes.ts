@@ -4,7 +4,6 @@ import { parse } from "node:querystring";
 import type { Awaitable } from "../../base/index.js";
 import type { ApplicationStatus } from "../../replication/client/application-status.js";
 import { pathDefectIn } from "../../replication/client/state-problems.js";
-import { problemsOf } from "../../replication/health/earlier-releases.js";
 import { failureOf } from "../../replication/health/verdict.js";
 import type { Health } from "../../replication/index.js";
 import { booleanParam, integerParam, type Query } from "../http/query-string.js";
@@ -34,7 +33,7 @@ type RoleProbe = (health: Health, query: Query, node: ProbedNode) => Awaitable<b
 
 /** A node without disk space still serves reads. */
 function serves(health: Health): boolean {
-  const problems = problemsOf(health);
+  const problems = health.problems;
   return health.state !== "stopping" && !failureOf("log", problems) && !failureOf("loop", problems);
 }
 

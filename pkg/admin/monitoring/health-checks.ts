@@ -6,7 +6,6 @@ import {
   problem,
   problemIf,
 } from "../../replication/health/catalogue.js";
-import { problemsOf } from "../../replication/health/earlier-releases.js";
 import type { HealthProblem, ProblemCode } from "../../replication/health/problem.js";
 import { failureOf } from "../../replication/health/verdict.js";
 import type { Health, Replicator } from "../../replication/index.js";
@@ -65,7 +64,7 @@ export async function examine(
     names.includes("storage") &&
       call("storage_unresponsive", () => sources.storage.getWALPosition()),
   ]);
-  const reported = health === undefined ? [] : problemsOf(health);
+  const reported = health?.problems ?? [];
   return { health, problems: [...problems, ...reported, ...workerProblems(sources)] };
 }
 

@@ -50,7 +50,6 @@ export const GRAPH_KIND = {
   canBePreloaded: true,
   hasIncrementalDigest: true,
   bulkLogBytesMax: 16 * 1024 * 1024,
-  isVersioned: false,
   protections: PROTECTIONS,
   commandRules: {
     url: () => threadProgram("graph-command-rules", import.meta.url),

@@ -4,14 +4,14 @@ import { NO_POSITION } from "../../base/index.js";
 import { type DataDirectories, databaseFile } from "../../data-dir/layout.js";
 import { type ContentCheck, nameOfKey } from "../../replication/ports/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
+import { keepingLayout } from "../../storage/sqlite/layout/convert-store.js";
 import { isRegionFileError } from "../../storage/sqlite/schema.js";
-import { keepingLayout } from "../../storage/store-layout.js";
 import type { OfflineAccess } from "../../wiring/kinds/state-kind.js";
 import { setAside as setFileAside } from "./open-storage.js";
 import { OPEN_STORAGE } from "./stage-node.js";
 
-export const withState: OfflineAccess["withState"] = (node, use) =>
-  keepingLayout(databaseFile(node), node.access, async (path) => {
+export const withState: OfflineAccess["withState"] = (node, use) => {
+  const open = async (path: string) => {
     // Opening a plain graph as a region would convert it.
     const storage = await OPEN_STORAGE.graph(path, node.clusterId).catch((error: unknown) => {
       if (!isRegionFileError(error)) throw error;
@@ -27,7 +27,10 @@ export const withState: OfflineAccess["withState"] = (node, use) =>
     } finally {
       await storage.close();
     }
-  });
+  };
+  const file = databaseFile(node);
+  return node.access === "read" ? keepingLayout(file, open) : open(file);
+};
 
 export const setAside = (node: DataDirectories, nowMs: number): string =>
   setFileAside(databaseFile(node), nowMs);

@@ -248,7 +248,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#gate = deps.openGate?.(this.#gateHost());
     this.#archive = deps.openArchive?.(this.#archiveHost());
     this.#history = deps.history && this.#openHistory(deps.history);
-    this.#problemLog = new ProblemLog({ ...deps, problems: () => this.health().problems ?? [] });
+    this.#problemLog = new ProblemLog({ ...deps, problems: () => this.health().problems });
     this.#logPresence = new LogPresence(deps);
     mode.bind(this.#modeHost());
   }

@@ -142,10 +142,6 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy:
       "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_LOCAL_FILES",
   },
-  unclassified: {
-    ...CRITICAL,
-    remedy: "if this persists, stop the node and run nornicctl doctor, which checks its files",
-  },
   application_unassigned: {
     ...ERROR,
     remedy: "start a voter with nornic-replication run, then run nornicctl transfer-leader ID",

@@ -1,6 +1,5 @@
 import type { Health } from "../replicator.js";
 import { problem } from "./catalogue.js";
-import { problemsOf } from "./earlier-releases.js";
 import type { HealthProblem } from "./problem.js";
 
 /**
@@ -15,9 +14,9 @@ export function clusterProblems(
   asked: readonly string[] = own.leaderId ? [own.leaderId] : [],
 ): HealthProblem[] {
   const reported = others.flatMap((other) =>
-    problemsOf(other).map((one) => (other.nodeId === own.nodeId ? one : relayed(one, other))),
+    (other.problems ?? []).map((one) => (other.nodeId === own.nodeId ? one : relayed(one, other))),
   );
-  const found = [...problemsOf(own), ...reported];
+  const found = [...(own.problems ?? []), ...reported];
   const missing = asked
     .filter((id) => ![own, ...others].some(({ nodeId }) => nodeId === id))
     .filter((id) => !found.some(({ subject }) => subject === id))

@@ -41,7 +41,6 @@ export type ProblemCode =
   | "application_starting"
   | "application_not_serving"
   | "application_unreplicated"
-  | "unclassified"
   | "application_unassigned"
   | "application_down"
   | "backup_failing"

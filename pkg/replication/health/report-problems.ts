@@ -6,7 +6,7 @@ import { byCommand, type HealthProblem } from "./problem.js";
 /** A new leader's first upload normally finishes within this time. */
 const FIRST_UPLOAD_MS = 10_000;
 
-/** The problems that follow from the fields of a health report, of this or an earlier release. */
+/** The problems that follow from the fields of a health report. */
 export function reportProblems(report: Partial<Health>): HealthProblem[] {
   const { state, backup, divergence, history, setAside, clockSkewMs = 0 } = report;
   const isPaused = typeof report.failoverPausedUntilMs === "number";

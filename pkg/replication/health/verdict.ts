@@ -24,7 +24,7 @@ export function verdictOf(phase: Health["state"], found: readonly HealthProblem[
 /** Adds problems that were found outside the replication thread. */
 export function withProblems(health: Health, more: readonly HealthProblem[]): Health {
   if (more.length === 0) return health;
-  return { ...health, ...verdictOf(health.state, [...(health.problems ?? []), ...more]) };
+  return { ...health, ...verdictOf(health.state, [...health.problems, ...more]) };
 }
 
 /** The first problem that fails a readiness check. */

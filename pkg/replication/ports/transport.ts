@@ -100,8 +100,6 @@ export interface PeerAddress {
 
 export interface PeerConnection {
   readonly address: string;
-  /** The kind of state that the peer last announced. Witnesses and releases to 0.4.0 have none. */
-  readonly peerKind?: string | undefined;
   /** Whether the peer's release can encrypt, as of the last handshake for urgent calls. */
   readonly canEncrypt?: boolean | undefined;
   /** Why the handshake fails, while the peer responds but does not admit this node. */

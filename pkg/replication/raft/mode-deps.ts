@@ -5,7 +5,6 @@ import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";
 import type { MembersFile } from "./membership/members-file.js";
-import type { OwnKind } from "./membership/probe-kind.js";
 import type { KeysOf } from "./requests/blocked-keys.js";
 import type { WireSender } from "./wire/index.js";
 
@@ -44,8 +43,8 @@ export interface RaftSettings extends PeerSettings {
 }
 
 export interface OpenRaftDeps extends PeerDeps<RaftSettings> {
-  /** Without it, a new member is not probed. */
-  readonly kind?: OwnKind | undefined;
+  /** Whether the leader compares a new member's kind of state before it adds the member. */
+  readonly probesMembers?: boolean | undefined;
   /**
    * Durably replaces the disk id and returns the new one. Without it, a node that lost acknowledged
    * entries stays excluded.

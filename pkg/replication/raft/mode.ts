@@ -296,14 +296,14 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   }
 
   #probe(id: NodeId, address: string): Promise<string | undefined> | undefined {
-    const { kind, own, settings, timing } = this.#deps;
+    const { probesMembers, own, settings, timing } = this.#deps;
     const isNew = this.#leader === own.id && !memberIds(this.#membership()).includes(id);
     if (!isNew) return undefined;
     const refusal = whyOnlyMember(own.id, settings);
     if (refusal !== undefined) return Promise.resolve(refusal);
-    if (kind === undefined) return undefined;
+    if (!probesMembers) return undefined;
     // A joining node waits one call timeout for the whole command.
-    return probeKind(this.#peers.prospect(id, address), kind, timing.callTimeoutMs / 2);
+    return probeKind(this.#peers.prospect(id, address), timing.callTimeoutMs / 2);
   }
 
   async #settingsOf(id: NodeId, address: string): Promise<MemberSettings | undefined> {

@@ -1,24 +1,16 @@
 import type { FormatInfo, StateMachine } from "../ports/index.js";
 
-type OnRead = (format: FormatInfo) => Promise<void>;
-
 /** Caches the state machine's format level for synchronous access. */
 export class FormatLevelCache {
   readonly #machine: Pick<StateMachine, "format">;
-  readonly #onRead: OnRead | undefined;
   #format: FormatInfo | undefined;
 
-  private constructor(machine: Pick<StateMachine, "format">, onRead: OnRead | undefined) {
-    this.#onRead = onRead;
+  private constructor(machine: Pick<StateMachine, "format">) {
     this.#machine = machine;
   }
 
-  /** @param onRead - receives every format that has an application's version */
-  static async of(
-    machine: Pick<StateMachine, "format">,
-    onRead?: OnRead,
-  ): Promise<FormatLevelCache> {
-    const level = new FormatLevelCache(machine, onRead);
+  static async of(machine: Pick<StateMachine, "format">): Promise<FormatLevelCache> {
+    const level = new FormatLevelCache(machine);
     await level.refresh();
     return level;
   }
@@ -37,6 +29,5 @@ export class FormatLevelCache {
    */
   async refresh(): Promise<void> {
     this.#format = await this.#machine.format?.();
-    if (this.#format?.version !== undefined) await this.#onRead?.(this.#format);
   }
 }

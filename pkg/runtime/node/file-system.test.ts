@@ -77,8 +77,14 @@ describe("makeDirectory", () => {
 });
 
 describe("lock", () => {
-  const stale = (pid: number, start: string) =>
-    JSON.stringify({ pid, start, boot: "", token: "0123456789abcdef" });
+  /** The record of another process on this machine. */
+  function stale(pid: number, start: string): string {
+    const path = join(folder, "lock");
+    const lock = fs.lock(path);
+    const record = JSON.parse(readFileSync(path, "utf8"));
+    lock.release();
+    return JSON.stringify({ ...record, holder: { ...record.holder, pid, start } });
+  }
 
   test("RT-5 the same process is refused until it releases, naming its pid (FC-041)", () => {
     const path = join(folder, "lock");
@@ -111,11 +117,15 @@ describe("lock", () => {
     fs.lock(path).release();
   });
 
-  test("RT-5 older versions, which check the holder's pid, see a pid that always exists", () => {
+  test("RT-5 the record has the fields that 0.9.0 requires", () => {
     const path = join(folder, "lock");
     const lock = fs.lock(path);
     const owner = JSON.parse(readFileSync(path, "utf8"));
-    expect(owner).toMatchObject({ pid: 1, start: "", boot: "", holder: { pid: process.pid } });
+    expect(owner).toMatchObject({
+      pid: process.pid,
+      token: expect.stringMatching(/^[0-9a-f]{16}$/),
+      holder: { pid: process.pid },
+    });
     lock.release();
   });
 
@@ -133,12 +143,11 @@ describe("lock", () => {
     lock.release();
   });
 
-  test("RT-5 a reused pid, an empty file and an unfinished takeover do not keep the lock", () => {
+  test("RT-5 a reused pid, an empty file and a record of 0.1.0 do not keep the lock", () => {
     const path = join(folder, "lock");
     const { pid } = spawnSync(process.execPath, ["-e", ""]);
-    for (const content of [stale(process.ppid, "1"), "", stale(pid, "1")]) {
+    for (const content of [stale(process.ppid, "1"), "", stale(pid, "1"), `{"pid":${pid}}`]) {
       writeFileSync(path, content);
-      if (content !== "") writeFileSync(`${path}.0123456789abcdef`, stale(pid, "1"));
       fs.lock(path).release();
       expect(readdirSync(folder)).not.toContain("lock");
     }

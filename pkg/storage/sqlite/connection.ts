@@ -126,31 +126,6 @@ export function readStore<T>(path: string, read: (connection: Connection) => T):
 }
 
 /**
- * Whether another process has the database open, even in another container. Briefly takes an
- * exclusive lock, without checkpointing the -wal file.
- */
-export function isOpenElsewhere(path: string): boolean {
-  checkSqliteBinary();
-  const hasWal = existsSync(`${path}-wal`);
-  const connection = new Database(path, { timeout: 0 });
-  const read = () => connection.prepare("SELECT count(*) FROM sqlite_schema").get();
-  try {
-    // SQLite can leave exclusive locking mode only if the first read was in normal mode.
-    read();
-    connection.exec("PRAGMA locking_mode = exclusive; BEGIN IMMEDIATE; ROLLBACK");
-    connection.pragma("locking_mode = normal");
-    read();
-    if (hasWal) closeWithoutCheckpoint(connection, path);
-    return false;
-  } catch (error) {
-    // Only SQLITE_BUSY indicates another process. The later open reports any other error.
-    return `${(error as { readonly code?: unknown }).code}`.startsWith("SQLITE_BUSY");
-  } finally {
-    connection.close();
-  }
-}
-
-/**
  * Returns the version of the SQLite library.
  * @throws StateMachineError `STORAGE_FAILED` if SQLite is too old; a loader error if it is missing
  */

@@ -122,7 +122,7 @@ export function storedModel(connection: Connection): unknown {
 function identityProblem(connection: Connection, identity: StoreIdentity): string | undefined {
   const { layout, level } = storedFormat(connection);
   if (layout > INTEGER_KEY_LAYOUT) {
-    return `the store has layout ${layout}, this program reads up to ${INTEGER_KEY_LAYOUT}; start the newer version, or run its nornicctl upgrade revert`;
+    return `the store has layout ${layout}, this program reads up to ${INTEGER_KEY_LAYOUT}; start the newer version`;
   }
   if (level < LEVEL_FIRST || level > LEVEL_NEWEST) {
     return `the state has format ${level}, this program reads ${LEVEL_FIRST} to ${LEVEL_NEWEST}`;

@@ -24,16 +24,13 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { nextTurn } from "../../runtime/node/time.js";
 import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
-import { LEVEL_FIRST } from "../apply/format-level.js";
 import type { EngineState, StateRules } from "../apply/state-engine.js";
 import { assertNoCorruption } from "../integrity/corruption.js";
 import type { Pause } from "../integrity/inspect-content.js";
 import { type Connection, openConnection } from "./connection.js";
 import { checkStore } from "./integrity/check-store.js";
-import { type Conversion, copyTables } from "./layout/copy-tables.js";
+import { copyTables } from "./layout/copy-tables.js";
 import { toIntegerKeys } from "./layout/to-integer-keys.js";
-import { toTextKeys } from "./layout/to-text-keys.js";
-import { TEXT_KEY_LAYOUT, TEXT_KEY_LEVEL_MAX } from "./layout/versions.js";
 import type { SqliteModel } from "./model.js";
 import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.js";
 import { toStateMachineError } from "./sqlite-error.js";
@@ -61,11 +58,6 @@ export function committedState(connection: Connection): EngineState {
   const state = readState(connection);
   if (state !== undefined) return state;
   throw new StateMachineError("STORAGE_FAILED", "the store has no committed state yet");
-}
-
-/** Whether the format level admits members that cannot read this layout. */
-export function needsOlderLayout(layout: number, { level = LEVEL_FIRST }: EngineState): boolean {
-  return layout !== TEXT_KEY_LAYOUT && level <= TEXT_KEY_LEVEL_MAX;
 }
 
 /**
@@ -100,20 +92,19 @@ export async function verifyStore(
 
 /**
  * Rebuilds the committed state in a new file without blocking the writer, and verifies it. The copy
- * has the layout that all members can read, and is removed on failure.
+ * is removed on failure.
  * @throws StateMachineError `STORAGE_DAMAGED` | `STORAGE_FULL`
  */
 export async function copyDatabase(
   connection: Connection,
   target: string,
-  model: Pick<SqliteModel<StateRules>, "check" | "layout">,
+  model: Pick<SqliteModel<StateRules>, "check">,
   pause: Pause,
   reserveBytes: number | undefined,
 ): Promise<Position> {
   try {
-    const converts = needsOlderLayout(model.layout, committedState(connection));
-    const task = converts ? "until nornicctl upgrade finish, a snapshot" : "the snapshot";
-    const bytes = usedBytes(connection) * (converts ? 1 + toTextKeys.sizeFactor : 1);
+    const bytes = usedBytes(connection);
+    const task = "the snapshot";
     requireSpace(nodeFileSystem(), { task, directory: dirname(target), bytes, reserveBytes });
     closeSync(openSync(target, "w", 0o600));
     connection.prepare("VACUUM INTO ?").run(target);
@@ -122,7 +113,6 @@ export async function copyDatabase(
       copy.pragma("journal_mode = delete");
       return committedState(copy);
     });
-    if (needsOlderLayout(model.layout, state)) convertSnapshot(target, toTextKeys);
     return state.position;
   } catch (error) {
     const failure = toStateMachineError(error, target);
@@ -189,7 +179,7 @@ export async function checkSnapshot(
 ): Promise<void> {
   try {
     const layout = await withFile(file, (copy) => checkMetadata(copy, identity, model));
-    if (layout < model.layout) convertSnapshot(file, toIntegerKeys);
+    if (layout < model.layout) convertSnapshot(file);
     await withFile(file, (copy) => checkContent(copy, model, pause));
   } catch (error) {
     const code = error instanceof StateMachineError ? error.code : undefined;
@@ -200,9 +190,9 @@ export async function checkSnapshot(
 }
 
 /** Converts a temporary snapshot file that no connection has open. The result is not synced. */
-function convertSnapshot(file: string, conversion: Conversion): void {
+function convertSnapshot(file: string): void {
   const copy = `${file}-converted`;
-  copyTables(file, copy, conversion);
+  copyTables(file, copy, toIntegerKeys);
   renameSync(copy, file);
 }
 

@@ -72,7 +72,6 @@ export class StoreMachine<Rules extends StateRules, Reader> implements StateMach
       // Callers rely on a synchronous `applyBatch`, so a snapshot cannot slow their writes.
       timers: undefined,
       reserveBytes,
-      layout: model.layout,
       verify: (cancelled) => verifyStore(path, model, this.#pause, cancelled),
       copy: (target) =>
         copyDatabase(this.#readConnection, target, model, this.#pause, reserveBytes),

@@ -3,12 +3,11 @@ import type { SnapshotReader } from "../../replication/ports/index.js";
 import type { Timers } from "../../runtime/index.js";
 import { FileSnapshots } from "../../state-machine/sqlite-file/file-snapshots.js";
 import { type Connection, openConnection } from "./connection.js";
-import { committedState, needsOlderLayout, openSnapshot, snapshotPath } from "./snapshot-file.js";
+import { committedState, openSnapshot, snapshotPath } from "./snapshot-file.js";
 import { toStateMachineError } from "./sqlite-error.js";
 
 export interface StoreSnapshotsDeps {
   readonly path: string;
-  readonly layout: number;
   readonly reserveBytes: number | undefined;
   readonly timers: Timers | undefined;
   /** Runs `verifyStore`. */
@@ -38,17 +37,15 @@ export class StoreSnapshots {
   /** Streams the committed pages. Only a file that a receiver would refuse is rebuilt in a copy. */
   async take(): Promise<SnapshotReader> {
     while (this.#restoring !== undefined) await this.#restoring;
-    const { path, layout, verify, copy } = this.#deps;
+    const { path, verify, copy } = this.#deps;
     const pinned = this.#file.pin();
     try {
       const state = committedState(pinned.connection);
-      if (needsOlderLayout(layout, state)) void pinned.close();
-      else
-        return await pinned.open(state.position, async (signal) => {
-          const cancelled = new Int32Array(new SharedArrayBuffer(4));
-          signal.addEventListener("abort", () => Atomics.store(cancelled, 0, 1));
-          if (!(await verify(cancelled))) throw new InvalidStructure();
-        });
+      return await pinned.open(state.position, async (signal) => {
+        const cancelled = new Int32Array(new SharedArrayBuffer(4));
+        signal.addEventListener("abort", () => Atomics.store(cancelled, 0, 1));
+        if (!(await verify(cancelled))) throw new InvalidStructure();
+      });
     } catch (error) {
       await pinned.close();
       if (!(error instanceof InvalidStructure)) throw toStateMachineError(error, path);

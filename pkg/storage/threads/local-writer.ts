@@ -84,7 +84,6 @@ export class BackgroundReader {
     const { settings, maintenance } = deps;
     this.snapshots = new StoreSnapshots({
       path: settings.path,
-      layout: threadModel(settings).layout,
       reserveBytes: settings.diskReserveBytes,
       timers: systemTimers,
       verify: (cancelled) => maintenance.call("verify", [cancelled]),

@@ -33,8 +33,6 @@ export interface Session {
    */
   readonly instance: string;
   readonly ciphers: RecordCiphers | undefined;
-  /** The kind of state that the accepting side announced. */
-  readonly peerKind?: string | undefined;
   /** Whether the accepting side's release can encrypt, even if this link has no secret. */
   readonly canEncrypt?: boolean | undefined;
   /** Set if both sides report their histories. */
@@ -357,9 +355,6 @@ export function dialHandshake(
     const canEncrypt = reply.fields.encrypts === true;
     if (!wrongKind) checkEncryption(context, canEncrypt, peer);
     const { lane, instance } = wanted;
-    // Releases up to 0.6.0 would replace the lane's open connection once this one is authenticated.
-    if (wanted.isRehearsal && reply.fields.rehearsal !== true)
-      return { peer, cluster, lane, instance, ciphers: undefined };
     const ours = keysOf(context, transcriptOf(hello, reply.body));
     send(link, MessageType.auth, proofsToDial(ours));
     const { fields } = await expectFrame(link, MessageType.authReply);
@@ -371,8 +366,7 @@ export function dialHandshake(
       inbound: new RecordCipher(keys.acceptKey, canEncrypt),
     };
     const gate = gateWith(context, reply.fields);
-    const peerKind = typeof reply.fields.kind === "string" ? reply.fields.kind : undefined;
-    return { peer, cluster, lane, instance, ciphers, gate, peerKind, canEncrypt };
+    return { peer, cluster, lane, instance, ciphers, gate, canEncrypt };
   });
 }
 

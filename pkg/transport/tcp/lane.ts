@@ -50,7 +50,6 @@ type State = "idle" | "dialing" | "ready" | "waiting" | "closed";
 
 /** The outbound connection to one peer for one priority, with automatic reconnection. */
 export class Lane {
-  peerKind: string | undefined;
   canEncrypt: boolean | undefined;
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
@@ -172,7 +171,6 @@ export class Lane {
     try {
       const session = await dialHandshake(this.#context, link, this.#target);
       this.#hasHandshaken = true;
-      this.peerKind = session.peerKind;
       this.canEncrypt = session.canEncrypt;
       return session;
     } catch (error) {

@@ -217,10 +217,6 @@ class Peer implements PeerConnection {
     return this.#lanes.normal.isLegacy;
   }
 
-  get peerKind(): string | undefined {
-    return this.#lanes.normal.peerKind;
-  }
-
   get canEncrypt(): boolean | undefined {
     return this.#lanes.urgent.canEncrypt;
   }

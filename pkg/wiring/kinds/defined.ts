@@ -12,7 +12,6 @@ export const DEFINED_KIND: StateKind = {
   runsUserCode: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
-  isVersioned: true,
   protections: [
     {
       level: 9,

@@ -16,7 +16,6 @@ export const SQLITE_KIND: StateKind = {
   replayLevel: 9,
   canBePreloaded: false,
   hasIncrementalDigest: false,
-  isVersioned: true,
   protections: [
     { level: 9, text: "execution before logging: one failing write can stop every node" },
     {

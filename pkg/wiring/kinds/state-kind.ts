@@ -33,8 +33,6 @@ export interface KindTraits extends StoredKind {
   readonly hasIncrementalDigest: boolean;
   /** See `ReplicationLimits`. Only a state that is durable without snapshots benefits from it. */
   readonly bulkLogBytesMax?: number;
-  /** Whether the format has an application's version. Undefined if the application decides. */
-  readonly isVersioned?: boolean | undefined;
   /** The status lists those that the format level in effect lacks. */
   readonly protections?: readonly LevelProtection[] | undefined;
 }

@@ -62,7 +62,7 @@ function memberDeps(
   });
   return {
     ...peerDepsOf(deps, log),
-    kind: deps.kind,
+    probesMembers: true,
     renewDiskId: () => renewDiskId(deps.setup.identity, deps.setup.directory, deps.system),
     settings,
     transport: deps.system.hooks?.wrapTransport?.(transport) ?? transport,

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { refuseEarlierReleases, writeIdentity } from "../../../pkg/data-dir/identity.js";
+import { readIdentity } from "../../../pkg/data-dir/identity.js";
 import { encodeAbort, toAborted } from "../../../pkg/replication/abort/abort-entry.js";
 import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
 import { encodeHistory } from "../../../pkg/replication/history/codec.js";
@@ -14,7 +14,7 @@ import {
 import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
 import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
 import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
-import { readChunks } from "../../../pkg/runtime/files.js";
+import { readChunks, replaceFile } from "../../../pkg/runtime/files.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { withoutLongResults } from "../../../pkg/storage/sqlite/history-retention.js";
 import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
@@ -38,10 +38,19 @@ it("version entries, recorded outcomes and skips keep their bytes", async () => 
     outcomes.write();
     await new SkipList(fileSystem, "/r").add(skipOf(entry));
     new ProgressFile(fileSystem, "/r", { applied: 3, failed: { from: 4, to: 6 } }).close();
-    await writeIdentity(fileSystem, "/r", { nodeId: "a" as never, clusterId: "c", diskId: "d" });
-    await refuseEarlierReleases(fileSystem, "/r");
+    // Only read: no release after 0.9.0 writes an identity of format 2.
+    await replaceFile(
+      fileSystem,
+      "/r/node.json",
+      readFixture("state-machine-upgrades").get("/r/node.json") as Buffer,
+    );
   };
   await time.run(write(), { ticksMax: 1_000 });
+  expect(readIdentity(fileSystem, "/r/node.json")).toEqual({
+    nodeId: "a",
+    clusterId: "c",
+    diskId: "d",
+  });
   const files = filesUnder(fileSystem, "/r").map((path) => [
     path,
     Buffer.concat([...readChunks(fileSystem, path)]),

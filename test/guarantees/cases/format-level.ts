@@ -1,5 +1,8 @@
 import { expect } from "vitest";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { FormatInfo } from "../../../pkg/replication/ports/index.js";
+import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
 import type { Guarantee } from "../harness/guarantee.js";
 
 export const formatLevel: readonly Guarantee[] = [
@@ -21,7 +24,11 @@ export const formatLevel: readonly Guarantee[] = [
       expect((await leader.handle.health()).history?.inactive).toEqual([]);
       await cluster.put(follower);
       const status = leader.replicator.order("upgrade status", { brief: true });
-      if (cluster.driver.kind.isVersioned === undefined) {
+      if (
+        ![GRAPH_KIND, DEFINED_KIND, SQLITE_KIND].some(
+          ({ name }) => name === cluster.driver.kind.name,
+        )
+      ) {
         await expect(status).rejects.toThrow("has no format levels");
         return;
       }

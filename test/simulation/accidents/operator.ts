@@ -3,12 +3,12 @@ import { describeError } from "../../../cmd/nornicd/describe-error.js";
 import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.js";
 import { rejoin } from "../../../pkg/data-dir/rejoin.js";
 import type { AdminAction } from "../../../pkg/replication/admin/commands.js";
-import { readCommands } from "../../../pkg/replication/health/earlier-releases.js";
 import type { RemedyCommand } from "../../../pkg/replication/health/problem.js";
 import { ReplicationError } from "../../../pkg/replication/index.js";
 import type { Deployment } from "./deployment.js";
 import { DIRECTORIES } from "./layout.js";
 import type { Machine } from "./machine.js";
+import { readCommands } from "./read-commands.js";
 import { recover } from "./snapshots.js";
 import { findDisorder, observe } from "./status.js";
 

@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { PROBLEM_KINDS } from "../../../pkg/replication/health/catalogue.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import { problemsOf } from "../../../pkg/replication/health/earlier-releases.js";
 import { needsAttention } from "../../../pkg/replication/health/verdict.js";
 import type { Health } from "../../../pkg/replication/index.js";
 import { seededRandom } from "../../support/index.js";
@@ -188,17 +187,6 @@ it("a leader that does not return its report is unknown", async () => {
   expect(clusterProblems(await nodes.health("b"), [])).toMatchObject([
     { severity: "unknown", subject: "a" },
   ]);
-});
-
-it("a report without the list, as 0.5.0 sends it, yields the same command", async () => {
-  const nodes = await startPair({ HA_AUTO_FAILOVER: "false" });
-  nodes.kill("a");
-  await nodes.time.advance(DETECTION_MS);
-  const health = await nodes.health("b");
-  for (const report of [health, { ...health, problems: undefined }])
-    expect(problemsOf(report).flatMap(({ remedy }) => remedy.command ?? [])).toMatchObject([
-      { name: "promote", args: [] },
-    ]);
 });
 
 it("the reference lists every problem with its severity and check", () => {

@@ -1,4 +1,3 @@
-import { problemsOf } from "../../../replication/health/earlier-releases.js";
 import type { HealthProblem } from "../../../replication/health/problem.js";
 import type { Health } from "../../../replication/index.js";
 
@@ -16,7 +15,7 @@ export function replicationHealth(health: Health) {
     state: health.state,
     reason: health.reason,
     healthy: health.healthy,
-    problems: problemsBody(problemsOf(health)),
+    problems: problemsBody(health.problems),
     term: health.term,
     commit_index: health.commitIndex,
     applied_index: health.appliedIndex,

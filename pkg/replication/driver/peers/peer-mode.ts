@@ -21,7 +21,6 @@ import { ReplicationError } from "../../errors.js";
 import { FailoverLog } from "../../failover-log.js";
 import type { Router, RouterDeps } from "../../forwarding/index.js";
 import { problemIf } from "../../health/catalogue.js";
-import { problemsOf } from "../../health/earlier-releases.js";
 import { handshakeRehearsal } from "../../health/handshake-rehearsal.js";
 import type { HealthProblem } from "../../health/problem.js";
 import { type Rehearsal, Rehearsals } from "../../health/rehearsals.js";
@@ -265,12 +264,12 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       clock,
       list: () => this.rehearsals(),
       reloads: () => transport.reloads ?? 0,
-      ownProblems: () => problemsOf(this.host.health()),
+      ownProblems: () => this.host.health().problems,
       leaderProblems: async () => {
         const leader = this.leader();
         if (leader === null) return undefined;
         const report = await this.admin.at(leader, { action: "describe", args: {} });
-        return report instanceof ReplicationError ? undefined : problemsOf(Object(report));
+        return report instanceof ReplicationError ? undefined : Object(report).problems;
       },
     });
   }

@@ -42,8 +42,6 @@ export function planDiscovery(survey: Survey): DiscoveryPlan {
   }
   const existing = planJoin(survey) ?? planAdoption(survey) ?? waitForData(survey);
   if (existing !== undefined) return existing;
-  const stranger = failures.find(({ isWrongKind }) => isWrongKind);
-  if (stranger !== undefined) return wait(stranger.error);
   const errors = failures.map(({ error }) => error).join("; ");
   if (report.initialVoters === null) {
     const founders = health.primaryRegion === undefined ? "" : FOUNDERS;

@@ -14,7 +14,6 @@ import type { RaftMessage } from "../messages.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
 import { awaitsLeader, type DiscoveryPlan, planDiscovery } from "./discovery-plan.js";
 import { encodeMemberSettings, type MemberSettings } from "./placement.js";
-import { type OwnKind, probeKind } from "./probe-kind.js";
 import { type Seed, type SeedFailure, type SeedResponse, surveySeed } from "./survey.js";
 
 export interface DiscoverySettings {
@@ -33,7 +32,6 @@ export interface DiscoveryDeps {
   readonly settings: MemberSettings & {
     readonly awaitsRestore?: boolean | undefined;
   };
-  readonly kind?: OwnKind | undefined;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -161,18 +159,8 @@ export class Discovery {
     return DUPLICATE_INTERVAL;
   }
 
-  async #survey(seed: Seed): Promise<SeedResponse | SeedFailure> {
-    const found = await surveySeed(seed, (action) =>
-      this.#call(seed.address, { action, args: {} }),
-    );
-    if ("error" in found) return found;
-    const { kind, timing } = this.#deps;
-    const connection = this.#connections.get(seed.address);
-    if (kind !== undefined && connection !== undefined && connection.peerKind === undefined) {
-      const error = await probeKind(connection, kind, timing.callTimeoutMs);
-      if (error !== undefined) return { seed, error, isWrongKind: true };
-    }
-    return found;
+  #survey(seed: Seed): Promise<SeedResponse | SeedFailure> {
+    return surveySeed(seed, (action) => this.#call(seed.address, { action, args: {} }));
   }
 
   async #join({ leader, address }: Extract<DiscoveryPlan, { kind: "join" }>): Promise<void> {

@@ -28,7 +28,6 @@ export interface SeedFailure {
   readonly error: string;
   /** The setting that the seed names as the cause. */
   readonly field?: string | undefined;
-  readonly isWrongKind?: true;
 }
 
 /** Asks one node what it holds. Discovery, a restore at start and `doctor` all use this. */

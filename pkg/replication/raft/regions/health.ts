@@ -66,7 +66,7 @@ export function regionStatus(health: Health): JsonValue {
   const leads = leaderId === health.nodeId;
   const state = leads ? "primary" : "unknown";
   const local = { region: own, state, reason: null, address, lagEntries: 0, lagBytes: 0, lagMs: 0 };
-  const incomplete = health.problems?.find(({ code }) => code === "no_primary_region");
+  const incomplete = health.problems.find(({ code }) => code === "no_primary_region");
   return {
     region: own,
     primary_region: primaryRegion,

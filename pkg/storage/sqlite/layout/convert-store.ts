@@ -2,11 +2,12 @@ import { rmSync } from "node:fs";
 import { StateMachineError } from "../../../replication/ports/index.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { StateRules } from "../../apply/state-engine.js";
-import { type Connection, openConnection, withWriteConnection } from "../connection.js";
+import { type Connection, openConnection, readStore, withWriteConnection } from "../connection.js";
 import { logRepaired, selfRepairRecords } from "../integrity/self-repair.js";
 import type { SqliteModel } from "../model.js";
+import { openFile } from "../open-file.js";
 import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../schema.js";
-import { installSnapshot, restorePath } from "../snapshot-file.js";
+import { installSnapshot, removeLeftovers, restorePath, snapshotPath } from "../snapshot-file.js";
 import { toStateMachineError } from "../sqlite-error.js";
 import { type Conversion, copyTables, type OnProgress } from "./copy-tables.js";
 import { toIntegerKeys } from "./to-integer-keys.js";
@@ -36,6 +37,31 @@ export function openInCurrentLayout(options: OpenOptions): Connection {
   return openConnection(path, "write");
 }
 
+/**
+ * Lets an offline command read a graph store without changing it. A store in the older layout is
+ * read through a converted copy.
+ * @param use - receives the path to open, and must close the store
+ */
+export async function keepingLayout<T>(
+  path: string,
+  use: (path: string) => Promise<T>,
+): Promise<T> {
+  const isOlder = (file: Connection) =>
+    !isEmptyFile(file) && storedFormat(file).layout < toIntegerKeys.layout;
+  if (!readStore(path, isOlder)) return use(path);
+  return openFile(path, async (lock) => {
+    const copy = snapshotPath(path, 0);
+    try {
+      copyTables(path, copy, toIntegerKeys);
+      const result = await use(copy);
+      lock.release();
+      return result;
+    } finally {
+      removeLeftovers(path);
+    }
+  });
+}
+
 function needsConversion(connection: Connection, { identity, model }: OpenOptions): boolean {
   if (isEmptyFile(connection) || storedFormat(connection).layout >= model.layout) return false;
   return openProblem(connection, identity, model.growsFrom?.name) === undefined;
@@ -43,7 +69,7 @@ function needsConversion(connection: Connection, { identity, model }: OpenOption
 
 function convertToCurrent({ path, logger }: OpenOptions): void {
   const { layout } = toIntegerKeys;
-  const start = `[storage] Converting ${path} to layout ${layout}; nornicctl upgrade revert converts it back`;
+  const start = `[storage] Converting ${path} to layout ${layout}`;
   logger.log("info", "storage_converting", start, { layout });
   const onProgress: OnProgress = (rows, total) => {
     const text = `[storage] Converted ${rows} of ${total} rows`;

@@ -9,9 +9,6 @@ export const TEXT_KEY_LAYOUT = 1;
 /** Local integer keys, compressed history and binary float lists. */
 export const INTEGER_KEY_LAYOUT = 2;
 
-/** The highest format level that a version without `INTEGER_KEY_LAYOUT` can apply. */
-export const TEXT_KEY_LEVEL_MAX = 4;
-
 export interface StoreFormat {
   readonly layout: number;
   readonly level: number;

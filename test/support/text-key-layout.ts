@@ -1,7 +1,11 @@
-import { expandText } from "../compressed-text.js";
-import { definePropertiesText, PROPERTIES } from "../graph/stored-properties.js";
-import type { Conversion } from "./copy-tables.js";
-import { TEXT_KEY_LAYOUT } from "./versions.js";
+import { expandText } from "../../pkg/storage/sqlite/compressed-text.js";
+import {
+  definePropertiesText,
+  PROPERTIES,
+} from "../../pkg/storage/sqlite/graph/stored-properties.js";
+import { convertInPlace } from "../../pkg/storage/sqlite/layout/convert-store.js";
+import type { Conversion } from "../../pkg/storage/sqlite/layout/copy-tables.js";
+import { TEXT_KEY_LAYOUT } from "../../pkg/storage/sqlite/layout/versions.js";
 
 /** As in 0.1.0. Version 0.2.0 adds two indexes on `edges` when it opens the file. */
 const TABLES = `
@@ -27,8 +31,7 @@ CREATE TABLE index_entries (
 const expanded = (column: string): string =>
   `iif(typeof(${column}) = 'blob', expand(${column}), ${column})`;
 
-/** Converts a graph store back to the layout of the releases up to 0.2.0. */
-export const toTextKeys: Conversion = {
+const toTextKeys: Conversion = {
   layout: TEXT_KEY_LAYOUT,
   tables: TABLES,
   omitted: ["tokens", "key_changes"],
@@ -62,3 +65,8 @@ export const toTextKeys: Conversion = {
     );
   },
 };
+
+/** Rewrites a closed graph store in the layout of the releases up to 0.2.0. */
+export function revertLayout(path: string): void {
+  convertInPlace(path, toTextKeys, () => {});
+}
