@@ -107,18 +107,6 @@ describe("an added command in a cluster without a list", () => {
     return cluster;
   }
 
-  it("SM-14 is refused by its sender until the new version is in force", async () => {
-    const cluster = await unlisted(first);
-    const last = cluster.leader();
-    await cluster.deploy(cluster.followers(), second);
-    await expect(cluster.apply(TAG)).rejects.toMatchObject(REJECTED);
-    await cluster.apply(set("l"));
-    await cluster.deploy([last], second);
-    await cluster.apply(TAG);
-    expect(await cluster.read(keys)).toEqual(cluster.each(["k", "l"]));
-    expect(cluster.events("error")).toEqual([]);
-  });
-
   it("SM-14 waits for the migration after all members restart with it", async () => {
     const cluster = await unlisted(first);
     for (const name of cluster.names) await cluster.stop(name, "close");

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from "vitest";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import { type Envelope, FRAME_BYTES_MAX, MessageType } from "../../pkg/transport/index.js";
 import {
@@ -102,6 +103,61 @@ describe("mixed versions", () => {
     const equal = sim.node("a", { ...unproven, format: { current: { level: 1, newest: 2 } } });
     const call = equal.connect({ address: "b:7688" }).call(request(1), { timeoutMs: 900 });
     expect((await sim.run(call)).type).toBe(MessageType.forwardResponse);
+  });
+
+  describe("TR-61 a peer of an earlier release", () => {
+    /** The handshake as 0.8.0 and 0.9.0 send it. They differ only in `newest`. */
+    const helloOf = (traits: string) =>
+      `{"t":19,"p":{"min":1,"max":1,"cluster":"c1","node":"c","expect":"","lane":"normal","nonce":"31","secret":false,"instance":"i"${traits}}}`;
+    const replyOf = (traits: string) =>
+      `{"t":20,"p":{"version":1,"cluster":"c1","node":"c","nonce":"32","secret":false${traits}}}`;
+    const framed = (text: string) => {
+      const bytes = Buffer.from(`....${text}`);
+      bytes.writeUInt32BE(text.length);
+      return bytes;
+    };
+    const nodeOf = (level: number, newest: number, name?: string) => ({
+      ...unproven,
+      format: { current: { level, newest } },
+      kind: name === undefined ? undefined : { name, describe: String },
+    });
+    const graph = nodeOf(12, LEVEL_NEWEST, "graph");
+    const step = /before 0\.9\.0.*upgrade every node to 0\.9\.0 first, or stop all nodes/;
+    const OF_0_8 = ',"level":12,"newest":12,"kind":"graph"';
+    const OWN = ',"level":8,"newest":8,"kind":"custom"';
+
+    async function dial(options: object, traits: string, appliesNothing?: true): Promise<string> {
+      const rest = withHandshake((message, write) =>
+        write(frame(MessageType.forwardResponse, "answered", message.id ?? 0)),
+      );
+      await sim.rawListener("c", (message, write) =>
+        message.type === MessageType.hello ? write(framed(replyOf(traits))) : rest(message, write),
+      );
+      const peer = sim.node("a", options).connect({ address: "c:7688", appliesNothing });
+      const call = peer.call(request(1), { timeoutMs: 900 });
+      return sim.run(call.then(({ payload }) => String(payload), String));
+    }
+
+    it.each([
+      ["0.1.0", nodeOf(1, LEVEL_NEWEST, "graph"), "", step],
+      ["0.3.0", nodeOf(7, LEVEL_NEWEST, "graph"), ',"level":7,"newest":7', step],
+      ["0.8.0", graph, OF_0_8, step],
+      ["0.9.0 at level 12", graph, ',"level":12,"newest":13,"kind":"graph"', undefined],
+      ["an own state machine", nodeOf(8, 8, "custom"), OWN, undefined],
+      ["an own state machine with less", nodeOf(8, 9, "custom"), OWN, /needs format level 9/],
+      ["an own state machine, for a command", nodeOf(1, 2 ** 31), OWN, undefined],
+    ])("is judged alike in both directions: %s", async (_, options, traits, refusal) => {
+      await sim.run(sim.node("b", options).listen(echo));
+      const old = await sim.raw("b");
+      old.stream.write(framed(helloOf(traits)));
+      await sim.time.advance(50);
+      expect(old.bodies[0]).toMatch(refusal ?? /^{"t":20,/);
+      expect(await dial(options, traits)).toMatch(refusal ?? /^answered$/);
+    });
+
+    it("is accepted as a witness, which announces no level", async () => {
+      expect(await dial(graph, "", true)).toBe("answered");
+    });
   });
 
   it("answers an unknown message type with an error and keeps the link (FC-137)", async () => {

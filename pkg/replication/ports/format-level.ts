@@ -35,7 +35,22 @@ export const ENCRYPTION_LEVEL = 14;
 /** The highest level that this version can apply. New clusters start at it. */
 export const LEVEL_NEWEST: number = 14;
 
-/** Makes the leader negotiate a new cluster's level and the application's version at once. */
+/**
+ * The lowest level at which this version writes: the previous release's newest, which every
+ * admitted peer supports. A leader raises older data to it.
+ */
+export const LEVEL_FLOOR = 13;
+
+/** An application's own state machine may support less than `LEVEL_FLOOR`. */
+export function floorOf({ newest }: FormatInfo): number {
+  return Math.min(LEVEL_FLOOR, newest);
+}
+
+export function isBelowFloor(format: FormatInfo | undefined): boolean {
+  return format !== undefined && format.level < floorOf(format);
+}
+
+/** Makes the leader settle the format level and the application's version at once. */
 export const RAISE_VERSION_ACTION = "raise version";
 
 /** The format level assumed for releases that predate format levels. */

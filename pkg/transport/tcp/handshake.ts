@@ -1,5 +1,11 @@
 import { type NodeId, parseNodeId } from "../../base/index.js";
-import { type PeerGate, TransportError, WRONG_KIND_HINT } from "../../replication/ports/index.js";
+import {
+  floorOf,
+  LEVEL_FLOOR,
+  type PeerGate,
+  TransportError,
+  WRONG_KIND_HINT,
+} from "../../replication/ports/index.js";
 import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
@@ -219,13 +225,23 @@ function kindRefusal(
   return new Refusal("wrong_kind", text);
 }
 
-/** Rejects the peer unless each side supports the other's data format version (TR-48). */
+/**
+ * Rejects the peer unless each side supports the other's format level (TR-48), and the peer supports
+ * the floor, to which a leader raises the level without asking (TR-61).
+ */
 function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId): void {
   const ours = options.format?.current;
   if (ours === undefined) return;
   const [level, newest] = [Number(fields.level ?? 1), Number(fields.newest ?? 1)];
-  if (newest < ours.level) {
-    const text = `the data has format level ${ours.level}, the program of node "${peer}" applies up to level ${newest}; start a newer version there`;
+  // A command has no kind of state. It applies nothing, and so has no floor.
+  const floor = options.kind === undefined ? 1 : floorOf(ours);
+  if (floor === LEVEL_FLOOR && newest < floor) {
+    const text = `node "${peer}" runs a release before 0.9.0, which cannot be a peer of this one; upgrade every node to 0.9.0 first, or stop all nodes and upgrade them together`;
+    throw new Refusal("wrong_version", text);
+  }
+  const needed = Math.max(ours.level, floor);
+  if (newest < needed) {
+    const text = `the data ${needed > ours.level ? "needs" : "has"} format level ${needed}, the program of node "${peer}" applies up to level ${newest}; start a newer version there`;
     throw new Refusal("wrong_version", text);
   }
   if (level > ours.newest) {
@@ -299,8 +315,8 @@ const hex = (bytes: Buffer | undefined) => bytes?.toString("hex") ?? "";
 
 /**
  * Returns the handshake fields by which the dialling side proves that it knows the cluster secret.
- * During a rotation, `proof` uses the previous secret and `also` the new one, because a peer on an
- * older release reads only `proof`.
+ * During a rotation, `proof` uses the previous secret and `also` the new one, and the accepting
+ * side tries both.
  */
 function proofsToDial(ours: readonly Keys[]): Record<string, string> {
   const [newest, older] = ours;

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { LEVEL_FLOOR } from "../../../pkg/replication/ports/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
 import { AP, EU, type LabNode, US } from "../support/regions-lab.js";
 import { Deployment, writeNodes } from "./deployment.js";
@@ -51,14 +52,14 @@ test.each([1, 8])("UP-4 a new region does not finish an upgrade from level %i", 
 });
 
 test("UP-5 a region that chose its level alone does not split an older deployment", async () => {
-  const older = { newestLevel: 8 };
+  const older = { newestLevel: LEVEL_FLOOR };
   await using lab = new Deployment([EU, US, AP], 1, { eu: CURRENT, us: older, ap: CURRENT });
   for (const region of [EU, US]) lab.cut(AP, region);
   await lab.start(lab.nodes);
   for (const node of lab.nodes) await writeNodes(node, node.name, 1);
   for (const region of [EU, US]) lab.cut(AP, region, false);
   await lab.time.advance(4_000);
-  expect(await levelsOf(lab)).toEqual([8, 8, LEVEL_NEWEST]);
+  expect(await levelsOf(lab)).toEqual([LEVEL_FLOOR, LEVEL_FLOOR, LEVEL_NEWEST]);
   await lab.us.restart(CURRENT);
   expect(await lab.converged()).toHaveLength(3);
 });
