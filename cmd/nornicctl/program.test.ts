@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { problem } from "../../pkg/replication/health/catalogue.js";
 import { run } from "../../test/support/nornicctl.js";
 import { Client, textOf } from "./client.js";
 
@@ -53,7 +54,8 @@ const HEALTHY = {
 
 it("status shows the fault tolerance, and a missing setting as a warning", async () => {
   const tolerance = { survives: "no loss of a node", remedy: "set cluster.ha.arbiter" };
-  const replication = { ...HEALTH.replication, fault_tolerance: tolerance };
+  const problems = [problem("fault_tolerance_limited", tolerance.remedy)];
+  const replication = { ...HEALTH.replication, fault_tolerance: tolerance, problems };
   const url = await serve(node({ ...HEALTHY, "/health": [200, { ...HEALTH, replication }] }));
   const { exit, out } = await run(["status", "--endpoint", url]);
   expect(out).toMatch(/^survives +no loss of a node\nwarning +set cluster.ha.arbiter$/m);

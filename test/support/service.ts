@@ -8,6 +8,7 @@ import {
 import { createService, type ServiceDeps } from "../../pkg/database/service/create-service.js";
 import type { Service } from "../../pkg/database/service/service.js";
 import type { ServiceStorage } from "../../pkg/database/service/service-storage.js";
+import { reportProblems } from "../../pkg/replication/health/report-problems.js";
 import {
   type ApplyOptions,
   type Command,
@@ -87,7 +88,7 @@ export class DirectReplicator implements Replicator {
 
   async health(): Promise<Health> {
     const at = toLogIndex(this.#index);
-    return {
+    const report: Omit<Health, "problems"> = {
       mode: "standalone",
       nodeId: this.nodeId(),
       clusterId: "test",
@@ -113,6 +114,7 @@ export class DirectReplicator implements Replicator {
       peers: [],
       ...this.healthOverride,
     };
+    return { problems: reportProblems(report), ...report };
   }
 
   isLeader = () => true;

@@ -351,7 +351,11 @@ describe("operators", () => {
     replicator.healthOverride = { lagEntries: 3, lagMs: 1500, term: toTerm(4), peers: [peer] };
     await service.refreshMetrics();
     expect(await metrics.text()).toContain("nornicdb_replication_is_leader 1\n");
-    replicator.healthOverride = { ...replicator.healthOverride, state: "read_only" };
+    replicator.healthOverride = {
+      ...replicator.healthOverride,
+      state: "read_only",
+      problems: [problem("disk_low", "the disk is full")],
+    };
     await service.refreshMetrics();
     const text = await metrics.text();
     for (const line of [

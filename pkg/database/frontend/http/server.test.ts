@@ -5,6 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
 import type { HttpServer } from "../../../admin/http/listener.js";
+import { problem } from "../../../replication/health/catalogue.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";
@@ -711,7 +712,10 @@ describe("health and operations", () => {
     const all = ["/health", "/livez", "/readyz", "/startupz", "/primary", "/leader", "/read-only"];
     expect(await statuses(...all)).toEqual(all.map(() => 200));
     expect(await statuses("/replica", "/sync")).toEqual([503, 503]);
-    replicator.healthOverride = { state: "read_only", reason: "the disk is full" };
+    replicator.healthOverride = {
+      state: "read_only",
+      problems: [problem("disk_low", "the disk is full")],
+    };
     expect(await statuses("/readyz", "/readyz/disk", "/readyz?exclude=disk")).toEqual([
       503, 503, 200,
     ]);
