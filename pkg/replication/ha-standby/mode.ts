@@ -275,7 +275,9 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
-    const refusal = isLocalLevel(level) ? undefined : this.router.unconfirmableRead();
+    // A NornicDB peer cannot authenticate.
+    const mayBeRefused = this.#deps.open && !isLocalLevel(level);
+    const refusal = mayBeRefused ? this.router.unconfirmableRead() : undefined;
     if (refusal === undefined) super.read(level, key, settle);
     else settle(refusal);
   }
