@@ -74,11 +74,17 @@ const EXTERNAL = [
   "./s3-sdk.js",
 ];
 
-/** Only the reactive sessions of neo4j-driver call rxjs, and the Cypher shell opens none. */
-const WITHOUT_RXJS = {
-  name: "without-rxjs",
+/**
+ * Only the reactive sessions of neo4j-driver call rxjs, and the Cypher shell opens none.
+ * https-proxy-agent loads kerberos only for an option that is not set.
+ */
+const WITHOUT_UNUSED = {
+  name: "without-unused",
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^rxjs(\/|$)/ }, () => ({ path: "rxjs", namespace: "omitted" }));
+    onResolve({ filter: /^(rxjs|kerberos)(\/|$)/ }, () => ({
+      path: "unused",
+      namespace: "omitted",
+    }));
     onLoad({ filter: /.*/, namespace: "omitted" }, () => ({ contents: "module.exports = {};" }));
   },
 };
@@ -110,7 +116,7 @@ export async function bundle(root) {
         platform: "node",
         target: "node20.19",
         external: EXTERNAL,
-        plugins: [loadOnDemand(ON_DEMAND), WITHOUT_RXJS],
+        plugins: [loadOnDemand(ON_DEMAND), WITHOUT_UNUSED],
         banner: { js: BANNER },
         sourcemap: true,
         sourcesContent: false,

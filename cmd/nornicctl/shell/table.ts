@@ -1,38 +1,15 @@
+import stringWidth from "string-width";
+import wrapAnsi from "wrap-ansi";
 import { printable } from "../../../pkg/base/printable.js";
 
 /** A table that would need narrower columns is printed as a list. */
 const COLUMN_WIDTH_MIN = 5;
 const BORDER_WIDTH = 3;
 
-const graphemes = new Intl.Segmenter(undefined, { granularity: "grapheme" });
-const WIDE =
-  /^[\p{Emoji_Presentation}\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}\p{Script=Hangul}\u3000-\u303f\uff01-\uff60]/u;
-
-const widthOf = (grapheme: string) => (WIDE.test(grapheme) ? 2 : 1);
-
-/** The display width of a string in terminal columns. */
-export function textWidth(text: string): number {
-  if (/^[\x20-\x7e]*$/.test(text)) return text.length;
-  let width = 0;
-  for (const { segment } of graphemes.segment(text)) width += widthOf(segment);
-  return width;
-}
-
-function wrapped(text: string, width: number): readonly string[] {
-  if (textWidth(text) <= width) return [text];
-  const lines = [""];
-  let used = 0;
-  for (const { segment } of graphemes.segment(text)) {
-    const more = widthOf(segment);
-    if (used + more > width) {
-      lines.push("");
-      used = 0;
-    }
-    lines[lines.length - 1] += segment;
-    used += more;
-  }
-  return lines;
-}
+const wrapped = (text: string, width: number): readonly string[] =>
+  stringWidth(text) <= width
+    ? [text]
+    : wrapAnsi(text, width, { hard: true, trim: false, wordWrap: false }).split("\n");
 
 /** Shrinks the widest columns until the table fits; undefined if it cannot. */
 function fitted(wanted: readonly number[], width: number): readonly number[] | undefined {
@@ -67,7 +44,7 @@ export class TableRenderer {
   ) {
     this.#columns = columns.map(printable);
     const wanted = this.#columns.map((name, at) =>
-      Math.max(textWidth(name), ...sample.map((row) => textWidth(printable(row[at] ?? "")))),
+      Math.max(stringWidth(name), ...sample.map((row) => stringWidth(printable(row[at] ?? "")))),
     );
     this.#widths = width === undefined ? wanted : fitted(wanted, width);
   }
@@ -97,7 +74,7 @@ export class TableRenderer {
     return Array.from({ length: height }, (_, line) => {
       const shown = widths.map((width, at) => {
         const text = parts[at]?.[line] ?? "";
-        return ` ${text}${" ".repeat(Math.max(0, width - textWidth(text)))} `;
+        return ` ${text}${" ".repeat(Math.max(0, width - stringWidth(text)))} `;
       });
       return `|${shown.join("|")}|\n`;
     }).join("");

@@ -1,53 +1,45 @@
-import { request as httpRequest } from "node:http";
-import { Agent, request as httpsRequest } from "node:https";
-import type { Duplex } from "node:stream";
-import { type ConnectionOptions, connect, createSecureContext, rootCertificates } from "node:tls";
+import type { ClientRequest } from "node:http";
+import { Agent } from "node:https";
+import { createSecureContext, rootCertificates } from "node:tls";
 import { urlToHttpOptions } from "node:url";
+import { HttpsProxyAgent } from "https-proxy-agent";
+import { messageOf } from "../../base/message-of.js";
 import type { S3Access } from "./s3-access.js";
 import { ProxyError } from "./s3-errors.js";
 
 const TUNNEL_TIMEOUT_MS = 15_000;
 
-type OnConnected = (error: Error | null, socket?: Duplex) => void;
-
 /** The connections to an S3 endpoint with a private CA, or behind a proxy. */
 export function s3Agent({ ca, proxy }: S3Access): Agent {
   const secureContext = createSecureContext(ca ? { ca: [...rootCertificates, ca] } : {});
-  const agent = new Agent({ keepAlive: true, secureContext });
-  if (proxy === undefined) return agent;
-  // Node.js 20 has no proxy support.
-  const createConnection = (target: ConnectionOptions, done: OnConnected): void =>
-    tunnel(new URL(proxy), target, done);
-  return Object.assign(agent, { createConnection });
+  const options = { keepAlive: true, secureContext };
+  if (proxy === undefined) return new Agent(options);
+  const url = new URL(proxy);
+  const { auth } = urlToHttpOptions(url);
+  // With `DEBUG` set, the library logs its URL, so the password goes in a header.
+  const headers = auth
+    ? { "Proxy-Authorization": `Basic ${Buffer.from(auth).toString("base64")}` }
+    : {};
+  return new Tunnel(url.origin, { ...options, headers, timeout: TUNNEL_TIMEOUT_MS });
 }
 
-function tunnel(proxy: URL, target: ConnectionOptions, done: OnConnected): void {
-  const { auth, hostname, port } = urlToHttpOptions(proxy);
-  const path = `${target.host?.includes(":") ? `[${target.host}]` : target.host}:${target.port}`;
-  const headers = auth
-    ? { "proxy-authorization": `Basic ${Buffer.from(auth).toString("base64")}` }
-    : {};
-  const { secureContext } = target;
-  const options = {
-    hostname,
-    port,
-    path,
-    headers,
-    secureContext,
-    method: "CONNECT",
-    agent: false,
-    timeout: TUNNEL_TIMEOUT_MS,
-  };
-  const request = (proxy.protocol === "https:" ? httpsRequest : httpRequest)(options);
-  const fail = (reason: string): void => done(new ProxyError(`the proxy ${proxy.host}: ${reason}`));
-  request.setHeader("host", path);
-  request.on("timeout", () => request.destroy(new Error("no response")));
-  request.on("error", ({ message }) => fail(message));
-  request.on("connect", ({ statusCode }, socket) => {
-    socket.setTimeout(0);
-    if (statusCode === 200) return done(null, connect({ ...target, socket }));
-    socket.destroy();
-    fail(`status ${statusCode}`);
-  });
-  request.end();
+/** Reports the proxy's refusal as an error. The library would replay it as the endpoint's response. */
+class Tunnel extends HttpsProxyAgent<string> {
+  override async connect(
+    request: ClientRequest,
+    target: Parameters<HttpsProxyAgent<string>["connect"]>[1],
+  ) {
+    let status = 0;
+    request.once("proxyConnect", ({ statusCode }) => {
+      status = statusCode;
+    });
+    try {
+      const { secureContext } = this.connectOpts;
+      const socket = await super.connect(request, Object.assign({ secureContext }, target));
+      if (status !== 200) throw new Error(`status ${status}`);
+      return socket;
+    } catch (error) {
+      throw new ProxyError(`the proxy ${this.proxy.host}: ${messageOf(error)}`);
+    }
+  }
 }
