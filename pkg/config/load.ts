@@ -230,8 +230,8 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
   const names = new Map(SETTING_NAMES.map((setting) => [environmentName(setting), setting]));
   const known = [...names.keys(), ...OTHER_VARIABLES];
   const others: string[] = [];
-  const { variables, warnings: nameWarnings } = readEnvironment(options.env ?? {});
-  warnings.push(...nameWarnings);
+  const { variables, problems: padded } = readEnvironment(options.env ?? {});
+  problems.push(...padded);
   for (const [variable, text] of variables) {
     const setting = names.get(variable);
     if (setting) {

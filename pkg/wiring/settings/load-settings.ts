@@ -1,10 +1,5 @@
 import { resolve } from "node:path";
-import {
-  type LoadedConfig,
-  type LoadOptions,
-  loadConfig,
-  readEnvironment,
-} from "../../config/index.js";
+import { type LoadedConfig, type LoadOptions, loadConfig } from "../../config/index.js";
 import { readText } from "../../config/read-text.js";
 import { interfaceAddresses, locateHosts } from "../../runtime/node/locate-hosts.js";
 
@@ -21,7 +16,7 @@ export interface SettingsSources extends Omit<LoadOptions, "file"> {
 export function loadSettings(sources: SettingsSources = {}): LoadedConfig {
   const { file: given, ...options } = sources;
   const { env = {}, flags } = options;
-  const named = given ?? readEnvironment(env).variables.get("NORNICDB_CONFIG");
+  const named = given ?? env.NORNICDB_CONFIG;
   const setting = flags === undefined ? "NORNICDB_CONFIG" : "--config";
   const file =
     typeof named === "string"

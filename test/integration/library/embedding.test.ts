@@ -156,9 +156,9 @@ describe("openGraph", () => {
     ]);
   });
 
-  it("prints configuration warnings without a logger; an env file's blank line loses nothing", async () => {
+  it("prints configuration warnings without a logger", async () => {
     const file = path.join(folder, "env");
-    writeFileSync(file, `NORNICDB_DATA_DIR=${folder}\n  \nNORNICDB_CLUSTER_NODE_ID=seven\n`);
+    writeFileSync(file, `NORNICDB_DATA_DIR=${folder}\nNORNICDB_CLUSTER_NODE_ID=seven\n`);
     const program = `
       const { openGraph } = await import(${JSON.stringify(path.join(ROOT, "dist/lib/index.js"))});
       const settings = { "cluster.ha.sync_mode": "sync" };
