@@ -38,12 +38,11 @@ const tokens = (at: string) => check({ NORNICDB_AUTH_TOKENS_FILE: at });
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 describe("configured files", () => {
-  it("reads a tokens file as startup does, in any common encoding", () => {
+  it("reads a tokens file as startup does, with any line ending", () => {
     const text = "# rights\r\nread prometheus 0123456789abcdef\r\n";
     for (const [at, bytes] of [
       Buffer.from(text),
       Buffer.from(`\ufeff${text}`),
-      Buffer.from(`\ufeff${text}`, "utf16le"),
       Buffer.from(text.replaceAll("\r\n", "\r")),
     ].entries()) {
       expect(tokens(file(`good-${at}`, bytes))).toEqual({ problems: "", warnings: "" });

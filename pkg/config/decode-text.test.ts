@@ -10,17 +10,17 @@ describe("text file decoding", () => {
     ["UTF-8 with a mark", Buffer.from(`\ufeff${TEXT}`)],
     ["lines that end as on Windows", Buffer.from(TEXT.replaceAll("\n", "\r\n"))],
     ["lines that end as on old Macs", Buffer.from(TEXT.replaceAll("\n", "\r"))],
-    ["UTF-16", utf16(TEXT)],
-    ["UTF-16, the other way round", utf16(TEXT).swap16()],
   ])("decodes %s", (_form, bytes) => {
     expect(decodeText(bytes)).toBe(TEXT);
   });
 
   it.each([
-    ["Latin-1", Buffer.from(TEXT, "latin1"), "is not valid UTF-8; save it as UTF-8 text"],
-    ["UTF-16 without a mark", Buffer.from(TEXT, "utf16le"), "without a byte-order mark"],
-    ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 65, 0, 0, 0]), "UTF-32"],
-  ])("rejects %s with a hint", (_form, bytes, reason) => {
-    expect(() => decodeText(bytes)).toThrow(reason);
+    ["Latin-1", Buffer.from(TEXT, "latin1")],
+    ["UTF-16", utf16(TEXT)],
+    ["big-endian UTF-16", utf16(TEXT).swap16()],
+    ["UTF-16 without a mark", Buffer.from("auth: u:p\n", "utf16le")],
+    ["UTF-32", Buffer.from([0xff, 0xfe, 0, 0, 65, 0, 0, 0])],
+  ])("rejects %s with a hint", (_form, bytes) => {
+    expect(() => decodeText(bytes)).toThrow("is not UTF-8 text; save it as UTF-8");
   });
 });

@@ -4,7 +4,7 @@ import { decodeText } from "./decode-text.js";
 import { ConfigError } from "./problem.js";
 
 /**
- * Reads a configured text file, in UTF-8 or UTF-16.
+ * Reads a configured text file.
  * @param setting - the setting's name as the user spelled it
  * @throws ConfigError naming the setting and the file
  */

@@ -1,17 +1,14 @@
-import { isAscii, isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
 import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { invalid } from "../invalid-field.js";
 import type { HttpLimits } from "./limits.js";
 import { HttpError } from "./problem.js";
 
 const QUOTE = 0x22;
-const BOM = "\ufeff";
-const UTF_16_BOMS = [Buffer.from([0xff, 0xfe]), Buffer.from([0xfe, 0xff])];
+const UTF_8 = new TextDecoder("utf-8", { fatal: true });
 
 const DECOMPRESSORS = {
   gzip: promisify(gunzip),
@@ -74,29 +71,28 @@ async function decompress(
   }
 }
 
-/** Rejects encodings other than UTF-8, which would be stored as replacement characters. */
 function parseBytes(
   bytes: Buffer,
   charset: string,
   limits: BodyLimits,
   parse: (text: string) => unknown,
 ): unknown {
-  const isPlain = charset === "utf-8" || charset === "utf8" || isAscii(bytes);
-  if (!isPlain || !isUtf8(bytes)) {
-    const isUtf16 = UTF_16_BOMS.some((mark) => bytes.subarray(0, 2).equals(mark));
-    const found = isUtf16 ? "UTF-16" : isPlain ? undefined : charset.slice(0, 32);
-    const named = found === undefined ? "" : `, not ${found}`;
-    throw invalid(
-      "body",
-      `must be encoded as UTF-8${named}`,
-      `convert it first: ${sh`iconv -f ${isUtf16 ? "UTF-16" : "ISO-8859-1"} -t UTF-8`}`,
-    );
-  }
-  const read = bytes.toString("utf8");
-  const text = read.startsWith(BOM) ? read.slice(BOM.length) : read;
+  const text = decode(bytes, charset);
   if (deeperThan(text, limits.jsonDepthMax))
     throw invalid("body", `nested deeper than ${limits.jsonDepthMax} levels`);
   return text === "" ? undefined : parse(text);
+}
+
+function decode(bytes: Buffer, charset: string): string {
+  try {
+    if (charset === "utf-8") return UTF_8.decode(bytes);
+    // Without `stream`, Node.js 20 decodes windows-1252 as ISO-8859-1.
+    const decoder = new TextDecoder(charset, { fatal: true });
+    return decoder.decode(bytes, { stream: true }) + decoder.decode();
+  } catch {
+    const hint = "send UTF-8, or name the encoding in Content-Type, as in charset=windows-1252";
+    throw invalid("body", `cannot be decoded as ${charset.slice(0, 32).toUpperCase()}`, hint);
+  }
 }
 
 function charsetOf(type: string | undefined): string {

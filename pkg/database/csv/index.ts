@@ -12,6 +12,6 @@
 export { type CsvRecord, countLineEndings, decodeRecords } from "./decoder.js";
 export type { Dialect } from "./dialect.js";
 export { CsvError, EncodingError } from "./errors.js";
-export { decodeFileText, markedEncoding } from "./file-encoding.js";
+export { decodeFileText } from "./file-encoding.js";
 export { decompress } from "./gzip.js";
 export { csvRows } from "./rows.js";

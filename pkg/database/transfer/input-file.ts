@@ -6,13 +6,14 @@ import {
   decodeFileText,
   decompress,
   EncodingError,
-  markedEncoding,
 } from "../csv/index.js";
 import { inputError, usageError } from "./errors.js";
 import { TRANSFER_LIMITS } from "./limits.js";
 
 const CHUNK_BYTES = 64 * 1024;
-const REMEDY = "name its encoding, as in --encoding windows-1252";
+const UTF_8_MARK = "\xef\xbb\xbf";
+const REMEDY =
+  "save it as UTF-8, or name its encoding, as in --encoding windows-1252 or --encoding utf-16le";
 
 export interface InputOptions {
   readonly encoding?: string | undefined;
@@ -40,10 +41,7 @@ export class InputFile {
 
   /** @throws EncodingError, which `locate` converts */
   *text(): Generator<string> {
-    yield* decodeFileText(decompress(this.#bytes()), {
-      encoding: this.#encoding(),
-      remedy: REMEDY,
-    });
+    yield* decodeFileText(decompress(this.#bytes()), { encoding: this.encoding, remedy: REMEDY });
   }
 
   /** Like `text`, with errors that name the file and the line. */
@@ -93,18 +91,12 @@ export class InputFile {
 
   get encoding(): string {
     const [first = new Uint8Array()] = decompress(this.#bytes(false));
-    return markedEncoding(first) ?? this.#encoding() ?? "utf-8";
-  }
-
-  #encoding(): string | undefined {
-    const [first = new Uint8Array()] = decompress(this.#bytes(false));
     const start = Buffer.from(first.subarray(0, 4096)).toString("latin1");
-    const unmarked = /^([^\0]\0){2}/.test(start)
-      ? "utf-16le"
-      : /^(\0[^\0]){2}/.test(start) && "utf-16be";
-    const encoding = this.#options.encoding ?? (unmarked || this.#options.declared?.(start));
+    // `--encoding` applies to all files of an import, and would garble one that is marked as UTF-8.
+    if (start.startsWith(UTF_8_MARK)) return "utf-8";
+    const encoding = this.#options.encoding ?? this.#options.declared?.(start);
     try {
-      return encoding && new TextDecoder(encoding).encoding;
+      return new TextDecoder(encoding).encoding;
     } catch {
       throw usageError(`${this.path}: the encoding ${encoding} is unknown`, REMEDY);
     }

@@ -26,8 +26,13 @@ describe("a file as people save it", () => {
     ],
     ["with a byte-order mark and CRLF", `\ufeff${CLEAN.replaceAll("\n", "\r\n")}`],
     ["with CR", CLEAN.replaceAll("\n", "\r")],
-    ["in UTF-16 with tabs", Buffer.concat([Buffer.from([0xff, 0xfe]), utf16])],
-    ["in UTF-16 without a mark", utf16],
+    [
+      "in UTF-16 with tabs",
+      Buffer.concat([Buffer.from([0xff, 0xfe]), utf16]),
+      { encoding: "utf-16le" },
+    ],
+    ["in UTF-16 without a mark", utf16, { encoding: "utf-16le" }],
+    ["marked as UTF-8, among files in another encoding", `\ufeff${CLEAN}`, { encoding: "latin1" }],
     [
       "in Windows-1252",
       Buffer.from(CLEAN.replace("€", "\x80"), "latin1"),
@@ -62,6 +67,18 @@ describe("a file as people save it", () => {
       /line 2: .*--date-order/,
       { dateOrder: "dmy" },
       { $date: "2026-02-01" },
+    ],
+    [
+      Buffer.from("id,v\n1,x\n", "utf16le"),
+      /line 1 is not UTF-8.*--encoding utf-16le/,
+      { encoding: "utf-16le" },
+      "x",
+    ],
+    [
+      Buffer.from("\ufeffid,v\n1,ü\n", "utf16le").swap16(),
+      /line 1 is not UTF-8.*--encoding/,
+      { encoding: "utf-16be" },
+      "ü",
     ],
     [
       Buffer.from("id,v\n1,\xfc\n", "latin1"),

@@ -63,6 +63,7 @@ function generateDialect(random: SeededRandom) {
     const needsQuotes = quotesAll || [delimiter, quote, "\n"].some((one) => text.includes(one));
     return needsQuotes ? quote + text.replaceAll(quote, quote + quote) + quote : text;
   };
+  const encoding = random.pick(["utf-8", "utf-8", "utf-16le"] as const);
   const write = (rows: readonly Row[]): Buffer => {
     const names = random.shuffle(Object.keys(rows[0] as Row));
     const lines = [names, ...rows.map((row) => names.map((name) => row[name] ?? null))].map(
@@ -71,9 +72,17 @@ function generateDialect(random: SeededRandom) {
     if (random.chance(1, 4)) lines.splice(random.between(1, lines.length), 0, "");
     if (random.chance(1, 4)) lines.unshift("Report", "");
     const text = random.pick(["", "\ufeff"]) + lines.join(ending) + random.pick(["", ending]);
-    return Buffer.from(text, random.pick(["utf8", "utf8", "utf16le"] as const));
+    return Buffer.from(text, encoding);
   };
-  return { write, flags: { "--decimal": decimal, "--delimiter": delimiter, "--quote": quote } };
+  return {
+    write,
+    flags: {
+      "--encoding": encoding,
+      "--decimal": decimal,
+      "--delimiter": delimiter,
+      "--quote": quote,
+    },
+  };
 }
 
 /** Adds an option only if a rejection names it, and checks that a rejection writes nothing. */

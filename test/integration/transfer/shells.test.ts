@@ -8,8 +8,8 @@ const sql = (args: readonly string[], input?: string | Buffer) =>
   node.ctl(["sql", "--format", "plain", ...args], input);
 const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, "utf16le");
 
-it("run scripts from files, also nested and in UTF-16", async () => {
-  node.file("inner.cypher", utf16("RETURN $a + $b, 'é';\r\nRETURN nope;"));
+it("run scripts from files, also nested", async () => {
+  node.file("inner.cypher", "RETURN $a + $b, 'é';\r\nRETURN nope;");
   const file = node.file(
     "outer.cypher",
     ":param {a: 1,\n b: size('}')}\n:source inner.cypher\nRETURN 3;",
@@ -18,7 +18,7 @@ it("run scripts from files, also nested and in UTF-16", async () => {
     out: "2\té\n",
     err: expect.stringMatching(/line 2\nin .*inner.cypher\n.*line 3\nin .*outer.cypher/),
   });
-  node.file("inner.sql", utf16("SELECT 'é';"));
+  node.file("inner.sql", "SELECT 'é';");
   expect((await sql(["--file", node.file("outer.sql", "\ufeff\\i inner.sql\nSELECT 2")])).out).toBe(
     "é\n2\n",
   );
@@ -26,6 +26,13 @@ it("run scripts from files, also nested and in UTF-16", async () => {
   expect((await cypher(["-f", node.file("loop.cypher", ":source loop.cypher")])).err).toContain(
     "nested too deeply",
   );
+});
+
+it("refuse scripts and arguments that are not UTF-8", async () => {
+  for (const shell of [cypher, sql]) {
+    expect((await shell([], utf16("help"))).err).toMatch(/line 1 is not valid UTF-8.*as UTF-8/s);
+    expect((await shell(["SELECT 'M\ufffdller'"])).err).toMatch(/^INVALID_ENCODING/);
+  }
 });
 
 it("understand the same words", async () => {

@@ -16,7 +16,7 @@ import { hranaClient } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import { type CommandResult, table } from "../../output.js";
 import { parseParameter } from "../../shell/cypher/parameters.js";
-import { checkArguments } from "../../shell/input-encoding.js";
+import { checkEncoding } from "../../shell/input-encoding.js";
 import { exportSqlite } from "./export-sqlite.js";
 import { showProgress } from "./progress.js";
 import { connectRemote } from "./remote-database.js";
@@ -34,7 +34,7 @@ export async function runExport(
   flags: Flags,
   io: Io,
 ): Promise<CommandResult> {
-  checkArguments([flags.query, flags.sql, ...flags.param]);
+  checkEncoding([flags.query, flags.sql, ...flags.param]);
   const target = targetOf(file, flags);
   const deps = await connectRemote(flags, io);
   const writeStandardOutput =

@@ -53,7 +53,7 @@ function addImport(program: Command, io: Io, print: Print): void {
     .option("--restart", "discard the progress of an interrupted import of a script or table")
     .option("--resume", "continue such an import although data that it wrote is missing")
     .option("--allow-incomplete", "accept an empty file, or an export that lacks its end")
-    .option("--encoding <name>", "such as windows-1252; the default is UTF-8 or UTF-16")
+    .option("--encoding <name>", "such as windows-1252 or utf-16le; the default is UTF-8")
     .action(async (file: string | undefined) => {
       const { runImport } = await import("./import.js");
       print(await runImport(file, groups, command.optsWithGlobals(), io));

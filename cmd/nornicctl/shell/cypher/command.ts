@@ -7,7 +7,7 @@ import { requireGraph } from "../../graph-only.js";
 import type { Io } from "../../io.js";
 import { checkOneSource, openTransactionError, standardInput } from "../commands.js";
 import { History } from "../history.js";
-import { checkArguments } from "../input-encoding.js";
+import { checkEncoding } from "../input-encoding.js";
 import type { Format } from "../printers.js";
 import { BoltConnection } from "./bolt-connection.js";
 import { CypherSession } from "./cypher-session.js";
@@ -30,7 +30,7 @@ export async function cypher(
   io: Io,
   onError: (failure: Failure) => void,
 ): Promise<void> {
-  checkArguments([text, ...options.param]);
+  checkEncoding([text, ...options.param]);
   checkOneSource(text, options.file);
   const connection = await BoltConnection.open(await boltAddress(options, io), {
     token: options.token ?? io.env.NORNICDB_TOKEN,

@@ -7,7 +7,7 @@ import type { Failure } from "../../failure.js";
 import type { Terminal } from "../../io.js";
 import { greeting } from "../commands.js";
 import { HISTORY_LINES_MAX, type History } from "../history.js";
-import { watchEncoding } from "../input-encoding.js";
+import { checkEncoding } from "../input-encoding.js";
 import type { BoltConnection } from "./bolt-connection.js";
 import { complete } from "./completion.js";
 import type { CypherSession } from "./cypher-session.js";
@@ -51,7 +51,6 @@ type Completed = (error: null, found: Completion) => void;
 class Shell {
   readonly #deps: ShellDeps;
   readonly #splitter: CypherStatementSplitter;
-  readonly #checkEncoding: (statement: string) => void;
   #isRunning = false;
   /** Readline's history array, which the arrow keys navigate. */
   #readlineHistory: string[] = [];
@@ -59,7 +58,6 @@ class Shell {
   constructor(deps: ShellDeps, splitter: CypherStatementSplitter) {
     this.#deps = deps;
     this.#splitter = splitter;
-    this.#checkEncoding = watchEncoding(deps.terminal.input);
   }
 
   prompt(lines: Interface): void {
@@ -100,7 +98,7 @@ class Shell {
     this.#syncHistory();
     this.#isRunning = true;
     try {
-      this.#checkEncoding(statement.oneLine);
+      checkEncoding([statement.oneLine]);
       await session.run(statement);
     } catch (error) {
       onError(connection.toFailure(error));

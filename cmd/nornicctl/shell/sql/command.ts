@@ -6,7 +6,7 @@ import { Failure } from "../../failure.js";
 import type { Io, Terminal } from "../../io.js";
 import { checkOneSource, greeting, openTransactionError, standardInput } from "../commands.js";
 import { History } from "../history.js";
-import { checkArguments, watchEncoding } from "../input-encoding.js";
+import { checkEncoding } from "../input-encoding.js";
 import type { Format } from "../printers.js";
 import { POSTGRESQL, type ShellConnection, SQLITE } from "./dialect.js";
 import { discoverHrana, discoverSql } from "./discovery.js";
@@ -30,7 +30,7 @@ export async function sql(
   io: Io,
   onError: (failure: Failure) => void,
 ): Promise<void> {
-  checkArguments([text]);
+  checkEncoding([text]);
   checkOneSource(text, options.file);
   const hrana = await discoverHrana(options, io);
   const connection = hrana
@@ -72,7 +72,6 @@ async function runShell({
   terminal,
 }: ShellDeps): Promise<void> {
   const splitter = session.newSplitter();
-  const checkEncoding = watchEncoding(terminal.input);
   const lines = createInterface({ ...terminal, terminal: true, history: [...history.entries] });
   let isRunning = false;
   const prompt = () => {
@@ -93,7 +92,7 @@ async function runShell({
       history.add(`${statement.text.trim().replaceAll("\n", " ")};`);
       isRunning = true;
       try {
-        checkEncoding(statement.text);
+        checkEncoding([statement.text]);
         await session.run(statement);
       } catch (error) {
         if (!(error instanceof Failure)) throw error;

@@ -437,7 +437,7 @@ describe("ordinary clients and proxies", () => {
     expect((await write('"of others"')).status).toBe(412);
   });
 
-  it("accepts compressed bodies and a byte order mark, and refuses other encodings", async () => {
+  it("accepts compressed bodies and a byte order mark, and refuses undeclared encodings", async () => {
     const text = JSON.stringify({ properties: { n: "Müller" } });
     const put = async (id: string, body: Buffer, headers: Record<string, string> = {}) => {
       const response = await fetch(`${base}/nodes/${id}`, {
@@ -447,8 +447,11 @@ describe("ordinary clients and proxies", () => {
       });
       return [response.status, ((await response.json()) as { field?: string }).field];
     };
+    const charset = (name: string) => ({ "content-type": `application/json; charset=${name}` });
     const good: [string, Buffer, Record<string, string>][] = [
       ["bom", Buffer.from(`\ufeff${text}`), {}],
+      ["latin", Buffer.from(text, "latin1"), charset("ISO-8859-1")],
+      ["utf16", Buffer.from(text, "utf16le"), charset("utf-16le")],
       ["gzip", gzipSync(text), { "content-encoding": "gzip" }],
       ["br", brotliCompressSync(text), { "content-encoding": "br" }],
     ];
@@ -461,11 +464,14 @@ describe("ordinary clients and proxies", () => {
     const wide = new Uint8Array(Buffer.from(`\ufeff${text}`, "utf16le"));
     const json = { "content-type": "application/json" };
     const refused = await fetch(`${base}/nodes/w`, { method: "PUT", headers: json, body: wide });
-    expect(await refused.json()).toMatchObject({ hint: expect.stringContaining("-f UTF-16 ") });
-    const declared = { "content-type": "application/json; charset=ISO-8859-1" };
-    expect(await put("l", latin, declared)).toEqual([400, "body"]);
-    expect(await put("l", Buffer.from(text), declared)).toEqual([400, "body"]);
-    expect(await put("l", Buffer.from("{}"), declared)).toEqual([201, undefined]);
+    expect(await refused.json()).toMatchObject({ hint: expect.stringContaining("charset=") });
+    expect(await put("l", latin, charset("unknown"))).toEqual([400, "body"]);
+    await put(
+      "euro",
+      Buffer.from('{"properties":{"n":"\x80"}}', "latin1"),
+      charset("windows-1252"),
+    );
+    expect((await httpRequest("GET", "/nodes/euro")).body.properties).toEqual({ n: "€" });
     const coding = (name: string) => ({ "content-encoding": name });
     expect(await put("l", gzipSync(text), coding("zstd"))).toEqual([415, "content-encoding"]);
     expect(await put("l", latin, coding("gzip"))).toEqual([400, "content-encoding"]);

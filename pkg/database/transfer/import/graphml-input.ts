@@ -23,7 +23,9 @@ import type { ImportRun } from "./import-run.js";
 /** Declares a type that GraphML lacks, and that a key named `label` is an ordinary property. */
 export const TYPE_ATTRIBUTE = "nornic:type";
 
+/** XML names UTF-16 by a byte-order mark, and other encodings in its declaration. */
 export const declaredXmlEncoding = (start: string): string | undefined =>
+  ({ "\xff\xfe": "utf-16le", "\xfe\xff": "utf-16be" })[start.slice(0, 2)] ??
   /^<\?xml[^>]*\sencoding\s*=\s*["'](?!utf-?16)([\w-]+)[^\w-]/i.exec(start)?.[1];
 
 export class GraphmlInput implements GraphInput {
