@@ -84,7 +84,6 @@ export interface ClusterConfig {
 export interface RaftConfig {
   /** True for the values `true` and `once`. */
   readonly bootstrap: boolean;
-  readonly bootstrapOnce?: boolean;
   readonly join?: readonly HostPort[];
   readonly learner: boolean;
   readonly peers: readonly PeerAddress[];
@@ -336,7 +335,7 @@ export function isOneRaftGroup({ mode, region }: Pick<Config, "mode" | "region">
 /** Sets the primary region. Only that region bootstraps, and only if all nodes are empty. */
 export function withPrimaryRegion(config: Config, primary: string): Config {
   const bootstrap = config.raft.bootstrap && config.region.id === primary;
-  const raft = { ...config.raft, bootstrap, bootstrapOnce: bootstrap };
+  const raft = { ...config.raft, bootstrap };
   return deepFreeze({ ...config, raft, region: { ...config.region, primary } });
 }
 
@@ -441,7 +440,6 @@ function buildRegion(v: Values): Config["region"] {
 function buildRaft(v: Values): RaftConfig {
   return {
     bootstrap: v["cluster.raft.bootstrap"] !== false,
-    bootstrapOnce: v["cluster.raft.bootstrap"] === "once",
     join: v["cluster.raft.join"],
     learner: v["cluster.raft.learner"],
     peers: v["cluster.raft.peers"],

@@ -276,7 +276,6 @@ describe("loadConfig", () => {
     const once = { ...CLUSTER, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" };
     expect(loadConfig({ env: once }).config.raft).toMatchObject({
       bootstrap: true,
-      bootstrapOnce: true,
     });
     const join = (list: string) => ({ ...CLUSTER, NORNICDB_CLUSTER_RAFT_JOIN: list });
     expect(loadConfig({ env: join("a:1") }).config.raft.join).toEqual([{ host: "a", port: 1 }]);

@@ -55,9 +55,6 @@ function checkBackup(v: Values, report: Report): void {
     if (v.witness || (v["cluster.mode"] === "multi_region" && !v["cluster.primary_region"])) {
       const text = "does not apply to a witness, or to a region, which copies the others. Unset it";
       report("backup.restore_if_empty", text);
-    } else if (v["cluster.mode"] === "raft" && v["cluster.raft.bootstrap"] === true) {
-      const text = `needs ${name("cluster.raft.bootstrap")}=once: with true, an empty majority starts a new database`;
-      report("backup.restore_if_empty", text);
     } else if (v["backup.url"] === null) {
       report("backup.restore_if_empty", `needs ${name("backup.url")}`);
     }

@@ -567,7 +567,7 @@ export const SETTINGS = {
   "cluster.raft.bootstrap": setting(
     boolOrOnce,
     "false",
-    "Allow this node to bootstrap a new cluster of itself and its peers. With once, all of them must be empty, and an empty node joins their cluster if it exists. With true, an empty majority suffices.",
+    "Allow this node to bootstrap a new cluster of itself and its peers, if all of them are empty. An empty node joins their cluster if it exists. True means once.",
     RAFT,
   ),
   "cluster.raft.join": setting(

@@ -65,7 +65,7 @@ const pair = (name: string, syncMode: string): Settings => ({
 });
 
 const members = (all: readonly string[]): Settings => ({
-  NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
+  NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once",
   NORNICDB_CLUSTER_RAFT_PEERS: all.map(at).join(),
 });
 

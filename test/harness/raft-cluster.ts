@@ -1,3 +1,4 @@
+import { renameSync } from "node:fs";
 import {
   type Environment,
   LocalCluster,
@@ -30,6 +31,22 @@ export class RaftCluster extends LocalCluster {
   /** @param voters - the initial members; empty for a node that waits to be added */
   start(id: string, voters: readonly string[], environment: Environment = {}): Promise<Nornicd> {
     return this.launch(id, { topology: { mode: "raft", voters }, environment });
+  }
+
+  /**
+   * Replaces a stopped cluster by a new one on empty disks, and calls `write`. The other nodes are then
+   * running, and `kept` is stopped, with its former disk.
+   */
+  async bootstrapAgainWithout(kept: string, write: () => Promise<void>): Promise<void> {
+    const aside = `${this.folder(kept)}-aside`;
+    renameSync(this.folder(kept), aside);
+    for (const id of this.ids()) this.wipe(id);
+    await Promise.all(this.ids().map((id) => this.launch(id)));
+    await write();
+    await this.kill(kept, "SIGTERM");
+    this.wipe(kept);
+    renameSync(aside, this.folder(kept));
+    await this.leader();
   }
 
   leader(): Promise<string> {

@@ -51,16 +51,14 @@ async function startPair(syncMode: string): Promise<HaPair> {
   return pair;
 }
 
-it("the last member of a cluster rejects the cluster of two emptied members, and keeps its data for recover", async () => {
+it("the last member of a cluster rejects a second cluster with the same names, and keeps its data for recover", async () => {
   const cluster = await RaftCluster.make(newDirectory(), ["n1", "n2", "n3"]);
   onTestFinished(() => cluster.destroy());
   await Promise.all(cluster.ids().map((id) => cluster.launch(id)));
   await write(cluster, "n3", OLD);
   await awaitWrite(cluster, "n3", "old19");
   await cluster.stopAll("SIGTERM");
-  for (const id of ["n1", "n2"]) cluster.wipe(id);
-  await Promise.all([cluster.launch("n1"), cluster.launch("n2")]);
-  await write(cluster, "n1", NEW);
+  await cluster.bootstrapAgainWithout("n3", () => write(cluster, "n1", NEW));
 
   await cluster.launch("n3");
   await until("n3 names the remedy", async () =>

@@ -6,7 +6,7 @@ import { ConfiguredNodes } from "./raft/configured-nodes.js";
 
 const PAIR = { MODE: "ha_standby", HA_SYNC_MODE: "async", HA_AUTO_FAILOVER: "false" };
 const MODES = [
-  { mode: "raft", a: { RAFT_BOOTSTRAP: "true" }, b: { RAFT_JOIN: "a:7688" } },
+  { mode: "raft", a: {}, b: { RAFT_JOIN: "a:7688" } },
   {
     mode: "ha_standby",
     a: { ...PAIR, HA_ROLE: "primary", HA_PEER_ADDR: "b:7688" },
@@ -23,6 +23,7 @@ it.each(MODES)(
     const source = createMemoryStorage();
     // Node a never restarts, so its log may be compacted.
     source.durablePosition = () => source.getWALPosition();
+    if (mode === "raft") await nodes.found("a");
     await nodes.start(["a"], a, { storage: source });
     if (mode === "ha_standby") await nodes.start(["b"], b);
     await nodes.time.advance(3_000);

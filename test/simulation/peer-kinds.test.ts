@@ -15,7 +15,7 @@ const PEERS = "a:a:7688,b:b:7688,x:x:7688";
 
 async function running(): Promise<ConfiguredNodes> {
   const nodes = new ConfiguredNodes();
-  await nodes.start(["a"], ALONE);
+  await nodes.found("a");
   await nodes.write("first");
   await nodes.time.advance(1_000);
   return nodes;
@@ -90,14 +90,13 @@ describe("TR-55 a node of another kind of state", () => {
     await expectServing(nodes, "unreachable");
   });
 
-  it.each(["true", "once"])("takes no part in bootstrap: %s", async (bootstrap) => {
+  it("takes no part in bootstrap", async () => {
     const nodes = new ConfiguredNodes();
-    const settings = { RAFT_BOOTSTRAP: bootstrap, RAFT_PEERS: PEERS };
+    const settings = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: PEERS };
     await nodes.start(["x"], settings, OTHER);
     await nodes.start(["a", "b"], settings);
     await expectRefused(nodes);
-    if (bootstrap === "true") await expectServing(nodes, "wrong_kind");
-    else expect((await nodes.health("a")).reason).toContain(DEFINED_KIND.description);
+    expect((await nodes.health("a")).reason).toContain(DEFINED_KIND.description);
   });
 
   it.each(["name", "address"])("cannot replace a standby that is known by %s", async (by) => {

@@ -11,7 +11,7 @@ const MBIT = 125;
 /** Each starts a deployment in which `a` takes the writes and `b` replicates them. */
 const DEPLOYMENTS = {
   async raft(nodes: ConfiguredNodes): Promise<void> {
-    await nodes.start(["a"], { RAFT_BOOTSTRAP: "true" });
+    await nodes.found("a");
     await nodes.start(["b", "c"], { RAFT_JOIN: "a:7688" });
   },
   async pair(nodes: ConfiguredNodes): Promise<void> {

@@ -145,7 +145,7 @@ function layoutOf(mode: Mode, flags: Flags): { ids: string[]; topology: Topology
       return { ids: numberedIds(1), topology: { mode } };
     case "raft": {
       const voters = numberedIds(integer(nodes ?? "3", "--nodes", 1, NODES_MAX));
-      return { ids: voters, topology: { mode, voters, bootstrap: "once" } };
+      return { ids: voters, topology: { mode, voters } };
     }
     case "ha_standby": {
       const members = numberedIds(integer(nodes ?? "2", "--nodes", 2, NODES_MAX));
@@ -158,7 +158,7 @@ function layoutOf(mode: Mode, flags: Flags): { ids: string[]; topology: Topology
         throw new UsageError(`--primary-region: expected eu or us; got ${primaryRegion}`);
       return {
         ids: [...regions.eu, ...regions.us],
-        topology: { mode, regions, primaryRegion, bootstrap: "once" },
+        topology: { mode, regions, primaryRegion },
       };
     }
   }

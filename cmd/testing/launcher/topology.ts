@@ -11,7 +11,6 @@ export type Topology =
       readonly mode: "raft";
       /** The initial members. If empty, the node does not bootstrap and waits to be added. */
       readonly voters: readonly string[];
-      readonly bootstrap?: "once";
     }
   | {
       readonly mode: "ha_standby";
@@ -31,7 +30,6 @@ export type Topology =
       readonly primaryRegion?: string | undefined;
       /** The address that other regions dial, such as that of a proxy. */
       readonly remoteAddress?: AddressOf;
-      readonly bootstrap?: "once";
     };
 
 /** Generates `count` node ids: `n1`, `n2`, … */
@@ -62,16 +60,16 @@ export function nodeEnvironment(
 /** The settings that select the mode and name the peers of node `id`. */
 export function modeEnvironment(topology: Topology, id: string, address: AddressOf): Environment {
   const mode = { NORNICDB_CLUSTER_MODE: topology.mode };
-  const raft = (voters: readonly string[], bootstrap = "true") => ({
+  const raft = (voters: readonly string[]) => ({
     ...mode,
     NORNICDB_CLUSTER_RAFT_PEERS: peerList(voters, address),
-    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: voters.length > 0 ? bootstrap : "false",
+    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: voters.length > 0 ? "once" : "false",
   });
   switch (topology.mode) {
     case "standalone":
       return mode;
     case "raft":
-      return raft(topology.voters, topology.bootstrap);
+      return raft(topology.voters);
     case "ha_standby": {
       const { members, witness, isAnonymous } = topology;
       const others = members.filter((member) => member !== id);
@@ -95,7 +93,7 @@ export function modeEnvironment(topology: Topology, id: string, address: Address
         .filter(([region]) => region !== own[0])
         .flatMap(([region, members]) => members.map((one) => `${region}:${remoteAddress(one)}`));
       return {
-        ...raft(own[1], topology.bootstrap),
+        ...raft(own[1]),
         NORNICDB_CLUSTER_REGION_ID: own[0],
         ...(primaryRegion && { NORNICDB_CLUSTER_PRIMARY_REGION: primaryRegion }),
         ...(remote.length > 0 && { NORNICDB_CLUSTER_REMOTE_REGIONS: remote.join() }),

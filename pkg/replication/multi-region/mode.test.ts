@@ -283,21 +283,28 @@ test("a write at ALL does not wait for the region that has just been given up", 
   expect(await eu.write([put("b")])).toMatchObject({ durability: "quorum" });
 });
 
+/** Starts `nodes`, and stops the third member of EU before its cluster has elected a leader. */
+async function startWithoutThird(world: RegionsLab, nodes: readonly LabNode[]): Promise<LabNode> {
+  const [first, , third] = world.of(EU) as [LabNode, LabNode, LabNode];
+  await world.start(nodes);
+  await world.until(() => first.countLogged("founded") > 0);
+  await third.stop();
+  return third;
+}
+
 test("a write at ALL that waits for the bootstrap also waits for the other region", async () => {
   lab = new RegionsLab([EU, US], 3, { [EU]: { writeConsistency: "ALL" } });
-  const late = lab.of(EU).slice(2);
-  await lab.start(lab.nodes.filter((node) => !late.includes(node)));
+  const late = await startWithoutThird(lab, lab.nodes);
   const write = (await lab.leader(EU)).writing([put("a")]);
   await lab.time.advance(10);
-  await lab.start(late);
+  await late.resume();
   expect(await lab.run(write)).toMatchObject({ durability: "region" });
 });
 
 test("MR-53 bootstrap and writes wait until all members run the mode", async () => {
   lab = new RegionsLab([EU, US], 3);
   const world = lab;
-  const [first, second, third] = world.of(EU);
-  await world.start([first, second] as LabNode[]);
+  const third = await startWithoutThird(world, world.of(EU));
   const leader = await world.leader(EU);
   const write = leader.writing([put("a")]);
   await world.until(() => leader.countLogged("region_waits") > 0);
@@ -306,7 +313,7 @@ test("MR-53 bootstrap and writes wait until all members run the mode", async () 
     reason: expect.stringMatching(/n3 did not report its mode/),
   });
   expect(leader.countLogged("region_settled")).toBe(0);
-  await world.start([third] as LabNode[]);
+  await third.resume();
   expect(await world.run(write)).toMatchObject({ durability: "quorum" });
   await world.start(world.of(US));
   await world.everywhere("a");

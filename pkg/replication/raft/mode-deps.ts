@@ -10,12 +10,13 @@ import type { WireSender } from "./wire/index.js";
 
 /** Operator settings. Times are in milliseconds. */
 export interface RaftSettings extends PeerSettings {
-  readonly bootstrap: boolean;
   /**
-   * If true, a node without a membership asks the other initial voters and joins their cluster. With
-   * `bootstrap`, it founds one if all of them are empty; without, it keeps them from doing so.
+   * A node without a membership asks the other initial voters, and joins their cluster. It founds one
+   * if all of them are empty.
    */
-  readonly bootstrapOnce?: boolean | undefined;
+  readonly bootstrap: boolean;
+  /** A node without a membership joins the cluster of its peers, and keeps them from founding one. */
+  readonly isRejoining?: boolean | undefined;
   /** The cluster must begin with the data of its backup, so this node founds no empty one. */
   readonly awaitsRestore?: boolean | undefined;
   /** Addresses of members, which a node without a membership asks to add it. */

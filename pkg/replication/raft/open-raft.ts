@@ -43,7 +43,7 @@ export async function recoverRaft(deps: OpenRaftDeps): Promise<RaftModeDeps> {
 }
 
 function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
-  const { bootstrap, bootstrapOnce = false, initialVoters, remotes } = settings;
+  const { bootstrap, isRejoining, initialVoters, remotes } = settings;
   const addresses = [...new Set(settings.join)].filter((address) => address !== settings.address);
   const seeds = addresses.map((address) => ({ address }));
   const peers = initialVoters.filter(({ id }) => id !== nodeId);
@@ -51,10 +51,10 @@ function toDiscovery({ nodeId, settings }: OpenRaftDeps): DiscoverySettings {
     if (bootstrap)
       return { seeds: [...peers, ...BOOTSTRAP_RULES.regionSeeds(remotes)], intent: "bootstrap" };
     const known = new Map([...seeds, ...peers, ...remotes].map((seed) => [seed.address, seed]));
-    return { seeds: [...known.values()], intent: bootstrapOnce ? "rejoin" : "join" };
+    return { seeds: [...known.values()], intent: isRejoining ? "rejoin" : "join" };
   }
-  if (!bootstrapOnce) return { seeds, intent: "join" };
   if (bootstrap) return { seeds: peers, intent: "bootstrap" };
+  if (!isRejoining) return { seeds, intent: "join" };
   return { seeds: seeds.length > 0 ? seeds : peers, intent: "rejoin" };
 }
 

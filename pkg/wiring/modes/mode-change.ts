@@ -96,32 +96,21 @@ function checkNonMember(
   log: LogSummary,
   fileSystem: FileSystem,
 ): void {
-  const { bootstrapOnce, initialVoters, remotes = [] } = raft.settings;
+  const { initialVoters, remotes = [] } = raft.settings;
   const { last, base, hardState } = log;
-  // A unanimous bootstrap needs empty disks, so with peers this node can only join.
-  const bootstrap =
-    raft.settings.bootstrap && !(bootstrapOnce && initialVoters.length + remotes.length > 1);
+  // A bootstrap with peers needs empty disks, so this node can then only join.
+  const bootstrap = raft.settings.bootstrap && initialVoters.length + remotes.length === 1;
   // A joining node has no membership while it receives the standalone entries of a converted
   // cluster, or the entries after its restored snapshot. The latter may be of the leader's own term.
   const isCatchingUp =
     hardState.epoch === 0 &&
     last.index > base.index &&
     (hardState.term > last.term || endsInLeaderEntry({ fileSystem, directory }, last));
-  if (isCatchingUp && !(bootstrap && initialVoters.length === 1)) return;
+  if (isCatchingUp && !bootstrap) return;
   // A pair stores each epoch as its term, so a higher term means that a Raft leader has reached this
   // former standby, which passed the checks below at an earlier start.
   if (!bootstrap && hardState.epoch !== 0 && hardState.term > hardState.epoch) return;
   const what = `${directory} has data up to entry ${last.index} that belongs to no cluster`;
-  if (bootstrap && initialVoters.length > 1) {
-    throw new ReplicationError(
-      "INVALID",
-      `${what}; the other listed members start without it, so it would be lost`,
-      {
-        field: "NORNICDB_CLUSTER_RAFT_PEERS",
-        hint: `${KEEP_DATA}; start the others on empty directories with NORNICDB_CLUSTER_RAFT_JOIN`,
-      },
-    );
-  }
   const role = pairRole(raft.settings.address, identity, log);
   if (bootstrap && (role === "standby" || role === "unclear")) {
     const { votedFor, term } = log.hardState;

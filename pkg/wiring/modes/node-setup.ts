@@ -156,7 +156,6 @@ function raftSettings({ raft, cluster, logKeeping, region }: Config, identity: S
   ];
   return {
     bootstrap: raft.bootstrap,
-    bootstrapOnce: raft.bootstrapOnce,
     join: raft.join?.map(formatHostPort),
     initialVoters,
     address,

@@ -27,7 +27,7 @@ export async function toRejoiningSetup(
   if (fileSystem.exists(deferred)) {
     if (!isLogEmpty || setup.backup === undefined) await removeFile(fileSystem, deferred);
     else if (raft?.settings.bootstrap) {
-      const settings = { ...raft.settings, bootstrapOnce: true, awaitsRestore: true };
+      const settings = { ...raft.settings, awaitsRestore: true };
       return { ...setup, raft: { ...raft, settings } };
     }
   }
@@ -36,7 +36,7 @@ export async function toRejoiningSetup(
   if (raft !== undefined)
     return {
       ...setup,
-      raft: { ...raft, settings: { ...raft.settings, bootstrap: false, bootstrapOnce: true } },
+      raft: { ...raft, settings: { ...raft.settings, bootstrap: false, isRejoining: true } },
     };
   if (ha !== undefined)
     return { ...setup, ha: { ...ha, settings: { ...ha.settings, startsAsPrimary: false } } };

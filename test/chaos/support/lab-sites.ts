@@ -45,7 +45,7 @@ export class LabSites extends ChaosCluster {
     const lab = await NetworkLab.create(ids.length);
     const all = await createNodes(
       ids,
-      { mode: "multi_region", regions, primaryRegion, bootstrap: "once" },
+      { mode: "multi_region", regions, primaryRegion },
       { lab, environment: { NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane" } },
     );
     return new LabSites(lab, all);

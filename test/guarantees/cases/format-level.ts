@@ -7,17 +7,15 @@ import type { Guarantee } from "../harness/guarantee.js";
 
 export const formatLevel: readonly Guarantee[] = [
   {
-    title: "the first write has the newest format level, after a restart and with a node missing",
+    title:
+      "the first write has the newest format level, after a restart and with another region missing",
     setup: { isUnstarted: true },
     async run(cluster) {
-      const { mode, members } = cluster;
-      // A region needs all its members, and lacks the other region instead.
-      const early = mode === "raft" ? members.slice(0, 2) : members;
-      const settings = mode === "raft" ? { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" } : undefined;
+      const { members } = cluster;
       for (const _start of [1, 2]) {
-        await Promise.all(early.map((node) => node.stop()));
-        await Promise.all(early.map((node) => node.start(settings)));
-        await Promise.all(early.map(({ handle }) => handle.ready({ timeoutMs: 60_000 })));
+        await Promise.all(members.map((node) => node.stop()));
+        await Promise.all(members.map((node) => node.start()));
+        await Promise.all(members.map(({ handle }) => handle.ready({ timeoutMs: 60_000 })));
       }
       await expect.poll(() => cluster.leaders.length).toBe(1);
       const { leader, follower } = cluster;

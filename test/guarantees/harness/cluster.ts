@@ -74,7 +74,6 @@ export class Cluster {
       witness: WITNESS,
       regions: { eu: ids, us: remotes },
       primaryRegion: hasPrimary ? "eu" : undefined,
-      bootstrap: "once" as const,
     };
     const envOf = (id: string): Environment =>
       nodeEnvironment(topology, id, path.join(home, id), (one) => addresses.get(one) as string);

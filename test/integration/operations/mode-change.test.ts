@@ -71,11 +71,13 @@ it("WI-5 converts the same directories from standalone to a pair to a Raft clust
   );
   await expect(join("b", true)).rejects.toThrow(/does not belong to the last primary/);
 
-  const first = await join("a", true);
-  await until(
-    "the founder leads",
-    async () => (await httpRequest(`${first.url}/leader`)).status === 200,
-  );
+  const lead = async (bootstrap: boolean) => {
+    const member = await join("a", bootstrap);
+    await until("a leads", async () => (await httpRequest(`${member.url}/leader`)).status === 200);
+    return member;
+  };
+  await (await lead(true)).kill("SIGTERM");
+  const first = await lead(false);
   const second = await join("b", false);
   const added = await runNode([
     ...[NORNICCTL, "--endpoint", first.url],

@@ -24,10 +24,7 @@ async function deploy(
   const voters = numberedIds(size);
   const directory = mkdtempSync(path.join(tmpdir(), "recovery-"));
   const cluster = new DoctoredCluster({
-    topology:
-      mode === "raft"
-        ? { mode, voters, bootstrap: "once" }
-        : { mode, members: voters, isAnonymous: true },
+    topology: mode === "raft" ? { mode, voters } : { mode, members: voters, isAnonymous: true },
     addresses: await loopbackAddresses(voters),
     directory,
     environment: (id) => ({ NORNICDB_BACKUP_URL: `file://${directory}/backup`, ...settings(id) }),

@@ -33,7 +33,7 @@ async function namesAt(url: string): Promise<string[]> {
   ).body.rows.flat();
 }
 
-function operate(cluster: LocalCluster) {
+function operate<Cluster extends LocalCluster>(cluster: Cluster) {
   onTestFinished(() => cluster.close());
   const url = (id: string) => cluster.node(id).url;
   return {
@@ -81,16 +81,14 @@ async function namesIn(kept = ""): Promise<string[]> {
   return namesAt(node.url).finally(() => node.kill("SIGKILL"));
 }
 
-/** n3 has the node `old`. n1 and n2 bootstrapped again on empty disks, and have `new`. */
+/** n3 has the node `old`. n1 and n2 are of a second cluster with the same names, and have `new`. */
 async function foreignCluster() {
   const nodes = operate(await RaftCluster.make(temporary(), IDS));
   await nodes.start(...IDS);
   await nodes.write("n1", "old");
   await nodes.expectAll(IDS, ["old"]);
   await nodes.stop(...IDS);
-  for (const id of ["n1", "n2"]) nodes.cluster.wipe(id);
-  await nodes.start("n1", "n2");
-  await nodes.write("n1", "new");
+  await nodes.cluster.bootstrapAgainWithout("n3", () => nodes.write("n1", "new"));
   await nodes.start("n3");
   for (const id of ["n1", "n2"]) await nodes.expectConflict("n3", `${id} and n3 have foreign`);
   return nodes;

@@ -53,8 +53,6 @@ async function deploy(mode: "raft" | "multi_region", sizes: readonly number[], h
     regions,
     voters: regions.eu,
     primaryRegion: "eu",
-    // RA-63: with `once`, a single voter would add no learner.
-    bootstrap: mode === "raft" && sizes[0] === 1 ? undefined : "once",
   } as const;
   const learner = {
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
@@ -104,6 +102,14 @@ async function deploy(mode: "raft" | "multi_region", sizes: readonly number[], h
         ),
       ),
     );
+  if (mode === "raft" && sizes[0] === 1) {
+    // RA-63: a single voter adds learners only after a restart without `bootstrap`.
+    const founder = nodes.slice(0, 1);
+    await start(founder);
+    await ready(founder);
+    await stop(founder);
+    for (const { env } of founder) Object.assign(env, { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" });
+  }
   await start(nodes);
   await ready(nodes);
   return {

@@ -20,7 +20,11 @@ it("RA-24 a write of 4 MB crosses a link of 10 Mbit/s once", async () => {
   const proxy = await RegionProxy.start(Number(cluster.address("n2").split(":")[1]));
   onTestFinished(() => proxy.close());
   proxy.bytesPerMs = 1_250;
-  const { url } = await cluster.start("n1", ["n1"]);
+  await cluster.start("n1", ["n1"]);
+  await cluster.leader();
+  // A founder without peers may not grow.
+  await cluster.kill("n1", "SIGTERM");
+  const { url } = await cluster.start("n1", []);
   await cluster.leader();
   await cluster.start("n2", [], {
     NORNICDB_CLUSTER_RAFT_JOIN: cluster.address("n1"),

@@ -17,8 +17,8 @@ const IDS = ["a", "b"];
 const POLLS = 1_200;
 const TOPOLOGIES: readonly Topology[] = [
   { mode: "ha_standby", members: IDS },
-  { mode: "raft", voters: IDS, bootstrap: "once" },
-  { mode: "multi_region", regions: { eu: ["a"], us: ["b"] }, bootstrap: "once" },
+  { mode: "raft", voters: IDS },
+  { mode: "multi_region", regions: { eu: ["a"], us: ["b"] } },
 ];
 
 /** Follows the guide. Each import holds one node, whose id is that of its member. */

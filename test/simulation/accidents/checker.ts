@@ -108,7 +108,7 @@ export class Checker {
         ahead.push(other);
     }
     const isSecond =
-      layout.bootstrap === "once" &&
+      layout.bootstrap !== undefined &&
       this.#accidents.get(leader) === "empty disk" &&
       held.size === 0;
     if (isSecond && ahead.length > 0)
@@ -186,8 +186,6 @@ export class Checker {
         group.length
       )
         return "a majority lost its votes";
-      if (bootstrap === "converted" && this.#accidents.get(group[0] as Machine) === "empty disk")
-        return "an empty node has bootstrap: true and no peers";
     }
     return undefined;
   }

@@ -113,6 +113,10 @@ export class Deployment {
     await first.start();
     await this.write(2);
     await first.stop("shutdown");
+    first.settings = { ...settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" };
+    await first.start();
+    await this.awaitLeaders(5_000);
+    await first.stop("shutdown");
     first.settings = settings;
     await this.start();
     await this.awaitLeaders(5_000);

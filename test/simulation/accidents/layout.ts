@@ -24,7 +24,7 @@ export interface Layout {
   readonly hasOwnState?: boolean;
   /** The nodes that share a log: one group for each region, otherwise a single one. */
   readonly groups: readonly (readonly string[])[];
-  /** `converted`: the first node began as standalone, and has `bootstrap: true` without peers. */
+  /** `converted`: the first node began as standalone, and no node has `bootstrap` or peers. */
   readonly bootstrap?: "once" | "true" | "converted";
   readonly arbiter?: "witness" | "etcd" | "peer";
   readonly syncMode?: "async" | "semi_sync" | "sync";
@@ -145,7 +145,7 @@ function raftSettings({ groups, bootstrap = "once" }: Layout, node: string): Set
     NORNICDB_CLUSTER_RAFT_HEARTBEAT_TIMEOUT: "150ms",
     NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "750ms",
     ...(bootstrap === "converted"
-      ? { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: `${node === group[0]}` }
+      ? { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" }
       : { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: bootstrap, NORNICDB_CLUSTER_RAFT_PEERS: listOf(group) }),
   };
 }

@@ -69,33 +69,22 @@ describe.each([false, true])("with compaction %s", (compacts) => {
   const raft: Layout = { mode: "raft", groups: [["a", "b", "c"]], compacts };
   const pair: Layout = { mode: "ha_standby", groups: [["a", "b"]], compacts };
 
-  it("the survivor rejects the cluster that two emptied members bootstrap", () =>
-    play({ ...raft, bootstrap: "true" }, async (deployment, checker, [a, b, c]) => {
-      await startEmptiedFirst(deployment, checker, [a, b]);
-      expect((await a.content()).size).toBeGreaterThan(40);
-      expect((await c.content()).size).toBe(22);
-      expect(await healthOf(c)).toMatchObject({
-        state: "unavailable",
-        reason: expect.stringContaining("foreign"),
-      });
-    }));
+  it.each(["once", "true"] as const)(
+    "two emptied members do not bootstrap again with %s",
+    (bootstrap) =>
+      play({ ...raft, bootstrap }, async (deployment, checker, [a, b, c]) => {
+        await startEmptiedFirst(deployment, checker, [a, b]);
+        expect(deployment.leaders).toHaveLength(0);
+        await checker.requireRemedy();
+        for (const node of [a, b, c]) expect((await node.content()).size).toBe(23);
+      }),
+  );
 
-  it("two emptied members do not bootstrap again with the shipped settings", () =>
-    play({ ...raft, bootstrap: "once" }, async (deployment, checker, [a, b, c]) => {
-      await startEmptiedFirst(deployment, checker, [a, b]);
-      expect(deployment.leaders).toHaveLength(0);
-      await checker.requireRemedy();
-      for (const node of [a, b, c]) expect((await node.content()).size).toBe(23);
-    }));
-
-  it("an emptied first member of a converted node is not ready, and says why", () =>
-    play({ ...raft, bootstrap: "converted" }, async (deployment, checker, [a, b]) => {
+  it("an emptied first member of a converted node does not bootstrap again", () =>
+    play({ ...raft, bootstrap: "converted" }, async (deployment, checker, [a]) => {
       await startEmptiedFirst(deployment, checker, [a]);
-      expect(await healthOf(a)).toMatchObject({
-        healthy: false,
-        reason: expect.stringContaining("foreign"),
-      });
-      expect(await healthOf(b)).toMatchObject({ healthy: true });
+      await checker.requireRecovery();
+      expect((await a.content()).size).toBeGreaterThan(20);
     }));
 
   it.each(["witness", "etcd", "peer"] as const)(

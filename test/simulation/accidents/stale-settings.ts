@@ -8,7 +8,7 @@ export function installationMistakes(layout: Layout, node: string): readonly Set
     return [{ NORNICDB_CLUSTER_HA_ROLE: node === "a" ? "standby" : "primary" }];
   return [
     { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" },
-    ...(layout.bootstrap === "once"
+    ...(layout.bootstrap !== "converted"
       ? [{ NORNICDB_CLUSTER_RAFT_PEERS: listOf([...group, "z"]) }]
       : []),
   ];

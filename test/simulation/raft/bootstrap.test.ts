@@ -5,7 +5,7 @@ import { ConfiguredNodes, type Settings } from "./configured-nodes.js";
 const THREE = ["n1", "n2", "n3"];
 const peers = (ids: readonly string[]): string => ids.map((id) => `${id}:${id}:7688`).join();
 const ONCE = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: peers(THREE) };
-const MAJORITY = { ...ONCE, RAFT_BOOTSTRAP: "true" };
+const TRUE = { ...ONCE, RAFT_BOOTSTRAP: "true" };
 const JOIN = { RAFT_JOIN: "n1:7688,n2:7688,n3:7688" };
 const SETTLE_MS = 6_000;
 const SEEDS = Array.from({ length: runsOf(4) }, (_, at) => at + Number(process.env.SIM_SEED ?? 1));
@@ -105,9 +105,10 @@ describe("bootstrap: once", () => {
 
   it.each<[string, Settings, Settings]>([
     ["false", { RAFT_BOOTSTRAP: "false" }, ONCE],
-    ["true", MAJORITY, ONCE],
+    ["true", TRUE, ONCE],
     ["join", JOIN, ONCE],
-    ["true, and the others join", MAJORITY, JOIN],
+    ["true, and the others false, as in NornicDB", TRUE, { ...ONCE, RAFT_BOOTSTRAP: "false" }],
+    ["true, and the others join", TRUE, JOIN],
   ])("RA-44 forms one cluster if one member has %s", async (_, first, others) => {
     const nodes = new ConfiguredNodes();
     await nodes.start(["n1"], first);
@@ -116,11 +117,11 @@ describe("bootstrap: once", () => {
     await expectVoters(nodes, THREE);
   });
 
-  it("RA-44 discards the entry of an earlier attempt with bootstrap: true", async () => {
-    const nodes = new ConfiguredNodes();
-    await nodes.start(["n1"], MAJORITY);
-    nodes.kill("n1");
-    await nodes.start(["n1", "n2"], ONCE);
+  it("RA-44 with bootstrap: true, two emptied members of three form no second cluster", async () => {
+    const { nodes } = await running();
+    nodes.kill("n3");
+    nodes.wipe("n1", "n2");
+    await nodes.start(["n1", "n2"], TRUE);
     await expectWaiting(nodes, ["n1", "n2"], /^waiting for n3/);
   });
 
@@ -148,7 +149,7 @@ describe("a failure right after the bootstrap", () => {
   it.each(SEEDS)(
     "RA-18 the first leader may fail as soon as it is elected: seed %i",
     async (seed) => {
-      for (const settings of [ONCE, MAJORITY]) {
+      for (const settings of [ONCE, TRUE]) {
         for (const event of ["became_leader", "leader_ready"]) {
           const nodes = new ConfiguredNodes(seed);
           await nodes.start(THREE, settings);
@@ -161,20 +162,15 @@ describe("a failure right after the bootstrap", () => {
     },
   );
 
-  it("RA-18 reports an initial member whose vote does not count yet", async () => {
+  it("RA-18 counts the vote of an initial member that no leader has reached", async () => {
     const nodes = new ConfiguredNodes();
-    await nodes.start(["n1", "n2"], MAJORITY);
+    await nodes.start(THREE, TRUE);
+    await nodes.until("the first entry", () => nodes.events.includes("n1 founded"));
+    nodes.kill("n3");
     await nodes.write("first");
-    const leader = await nodes.leader();
-    expect((await nodes.health(leader)).peers.at(-1)).toMatchObject({ id: "n3", role: "learner" });
-    nodes.kill(leader);
-    await nodes.start(["n3"], MAJORITY);
-    await nodes.time.advance(SETTLE_MS);
-    const { reason } = await nodes.health(leader === "n1" ? "n2" : "n1");
-    expect(reason).toMatch(/the vote of n3 does not count/);
-    expect((await nodes.health("n3")).reason).toMatch(/vote does not count/);
-    await nodes.start([leader], MAJORITY);
-    await expectVoters(nodes, THREE);
+    nodes.kill(await nodes.leader());
+    await nodes.start(["n3"], TRUE);
+    await nodes.write("second");
   });
 });
 
@@ -266,7 +262,7 @@ describe("a converted standalone node", () => {
   it("RA-46 its first write replaces the bootstrap entry of an emptied member", async () => {
     const nodes = await converted();
     nodes.wipe("n3");
-    await nodes.start(["n3"], MAJORITY);
+    await nodes.start(["n3"], TRUE);
     await expectVoters(nodes, THREE);
   });
 });

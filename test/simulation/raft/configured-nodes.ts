@@ -61,6 +61,13 @@ export class ConfiguredNodes {
     for (const host of hosts) await this.run(this.#open(host, settings, program).start());
   }
 
+  /** Founds a cluster of one, and restarts it without `bootstrap`, so that it may grow (RA-63). */
+  async found(host: string): Promise<void> {
+    await this.start([host], { RAFT_BOOTSTRAP: "once" });
+    await this.leader();
+    await this.start([host], {});
+  }
+
   #open(host: string, settings: Settings, program: Program): ReplicatorClient {
     const config = clusterConfigOf({
       MODE: "raft",

@@ -29,7 +29,7 @@ async function interruptJoin(nodes: ConfiguredNodes, join: () => Promise<void>):
 async function restoredJoiner(
   nodes: ConfiguredNodes,
 ): Promise<(settings: Settings) => Promise<void>> {
-  await nodes.start(["a"], { RAFT_BOOTSTRAP: "true" });
+  await nodes.found("a");
   await nodes.write("first");
   const reader = await nodes.node("a").storage.snapshot();
   const bytes = await bytesOf(reader);

@@ -96,8 +96,7 @@ export class Machine extends SimNode {
       ...(swarm.secret
         ? { SECRET: "a secret of the whole simulated cluster" }
         : { INSECURE: "true" }),
-      RAFT_BOOTSTRAP:
-        bootstrap && swarm.bootstrapOnce && initialVoters.length > 1 ? "once" : `${bootstrap}`,
+      RAFT_BOOTSTRAP: `${bootstrap}`,
       RAFT_PEERS: initialVoters.map((voter) => `${voter}:${addressOf(voter)}`).join(),
       RAFT_ELECTION_TIMEOUT: `${electionMs}ms`,
       RAFT_HEARTBEAT_TIMEOUT: `${heartbeatMs}ms`,

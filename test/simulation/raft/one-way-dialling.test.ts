@@ -5,7 +5,7 @@ import { ConfiguredNodes } from "./configured-nodes.js";
 
 it("RB-15 a follower is not ready while it cannot dial a leader that can dial it", async () => {
   const nodes = new ConfiguredNodes();
-  await nodes.start(["a"], { RAFT_BOOTSTRAP: "true" });
+  await nodes.found("a");
   await nodes.start(["b", "c"], { RAFT_JOIN: "a:7688" });
   await nodes.time.advance(6_000);
   nodes.network.setLink("b", "a", { refuse: true });

@@ -19,7 +19,6 @@ const NO_FAULTS: Swarm = {
   voters: 3,
   spares: 0,
   singleBootstrapper: false,
-  bootstrapOnce: false,
   timing: { electionMs: 300, heartbeatMs: 50, leaseMs: 150 },
   delayMsMax: DELAY_MS_MAX,
   calls: NO_CALL_FAULTS,

@@ -61,7 +61,6 @@ export interface Swarm {
   readonly spares: number;
   /** Only the first initial voter has `bootstrap`; otherwise all do. */
   readonly singleBootstrapper: boolean;
-  readonly bootstrapOnce: boolean;
   readonly timing: Timing;
   readonly delayMsMax: number;
   readonly calls: CallFaults;
@@ -132,7 +131,6 @@ export function swarmOf(seed: number): Swarm {
     thinkMsMax: random.pick([10, 50, 200]),
     paddingBytesMax: random.pick([0, 100, 2_000]),
     faults: faultsOf(random),
-    bootstrapOnce: random.chance(1, 3),
   };
 }
 

@@ -166,11 +166,11 @@ function checkNewCluster(name: string, { config }: LoadedConfig): void {
 
 function joinsOthers({ config }: LoadedConfig): boolean {
   const isRaft = config.mode === "raft" || config.mode === "multi_region";
-  const { bootstrap, bootstrapOnce = false, peers } = config.raft;
-  // A unanimous bootstrap needs empty disks, so a restored node with peers can only join.
+  const { bootstrap, peers } = config.raft;
+  // A bootstrap needs empty disks, so a restored node with peers can only join.
   const hasPeers =
     peers.some(({ id }) => id !== config.nodeId) || remoteMembers(config.region).length > 0;
-  return isRaft && (!bootstrap || (bootstrapOnce && hasPeers));
+  return isRaft && (!bootstrap || hasPeers);
 }
 
 /**

@@ -14,7 +14,7 @@ const FIRST_TERM = 1 as Term;
 export function bootstrapAtStart(turn: Turn): void {
   const { s, options } = turn;
   if (options.discovery !== undefined && s.log.last === FIRST_INDEX && holdsNoData(s)) {
-    // An earlier start with `bootstrap` wrote this entry, which would pass for a membership.
+    // A start without peers, or of an earlier release, wrote this entry, which would pass for a membership.
     truncateLog(turn, FIRST_INDEX);
     s.configs = [];
   }
@@ -40,7 +40,7 @@ function writeFirstEntry(turn: Turn, membership: Membership): void {
   const payload = encodeMembership(membership);
   appendAll(turn, [{ index: FIRST_INDEX, term: FIRST_TERM, kind: "config", payload }]);
   const members = membership.voters.map((member) => member.id).join(", ");
-  note(turn, "founded", `empty disk: looking for members ${members}`);
+  note(turn, "founded", `${turn.options.id} bootstraps the cluster of ${members}`);
 }
 
 /**

@@ -95,6 +95,14 @@ function runOn(
 async function scenario(sites: Sites): Promise<void> {
   const { world, machines } = sites;
   const hasRegions = sites.arrangement === "primary region";
+  const [founder, ...otherVoters] = sites.in("eu") as [Machine, ...Machine[]];
+  if (sites.arrangement === "learners" && otherVoters.length === 0) {
+    // RA-63: a single voter adds learners only after a restart without `bootstrap`.
+    await sites.start([founder]);
+    await sites.untilServing([founder]);
+    await founder.stop("shutdown");
+    founder.settings = { ...founder.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
+  }
   await sites.start(machines);
   await sites.untilServing(machines);
   await sites.call(world.random.pick(machines), world.ledger.nextId());
@@ -143,7 +151,8 @@ async function injectFault(sites: Sites, machines: readonly Machine[]): Promise<
   else await Promise.all(victims.map((machine) => machine.stop(random.pick(STOPS))));
   await sites.world.sleep(random.between(50, 1_500));
   sites.setCut(false, victims, others);
-  await sites.start(victims);
+  // The first start after a recovery waits for the other survivors.
+  await Promise.all(victims.map((machine) => sites.start([machine])));
 }
 
 async function loseSite(sites: Sites): Promise<Loss> {

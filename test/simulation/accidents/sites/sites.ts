@@ -31,12 +31,7 @@ function settingsOf(arrangement: Arrangement, names: readonly string[], name: st
         .map((one) => `${siteOf(one)}:${addressOf(one)}`)
         .join(),
     };
-  if (siteOf(name) === "eu")
-    return {
-      NORNICDB_CLUSTER_RAFT_PEERS: listOf(local),
-      // RA-63: with `once`, a single voter would add no learner.
-      ...(local.length === 1 && { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" }),
-    };
+  if (siteOf(name) === "eu") return { NORNICDB_CLUSTER_RAFT_PEERS: listOf(local) };
   return {
     NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false",
     NORNICDB_CLUSTER_RAFT_PEERS: "",
