@@ -55,6 +55,7 @@ import { type Failure, toFailure, usageError } from "./failure.js";
 import { groupHelpByTask } from "./help-groups.js";
 import type { Io } from "./io.js";
 import type { CommandResult, Print } from "./output.js";
+import { type ReadLevelOptions, readLevelOption } from "./read-level.js";
 import type { SettingsOptions } from "./settings.js";
 import type { CypherOptions } from "./shell/cypher/command.js";
 import { FORMATS, formatOf } from "./shell/printers.js";
@@ -695,16 +696,23 @@ function addSnapshotCommands(program: Command, { io, print }: Actions): void {
     .description("saves a snapshot of the running node")
     .argument("<file>", "output file, or - for standard output")
     .option("--offline", "read the local data directory of a stopped node instead")
-    .action(async (file: string, options: StateFlags & { offline?: boolean }, command) => {
-      if (options.stateKind !== undefined && !options.offline)
-        throw usageError("--state-kind needs --offline", "add it, or omit --state-kind");
-      const { settingsFrom, snapshotSave, snapshotSaveOffline } = await offlineCommands();
-      print(
-        options.offline
-          ? await snapshotSaveOffline(settingsFrom(options, io), file, io, options)
-          : await snapshotSave(clientOf(command, io), file, io),
-      );
-    });
+    .addOption(readLevelOption().conflicts("offline"))
+    .action(
+      async (
+        file: string,
+        options: StateFlags & ReadLevelOptions & { offline?: boolean },
+        command,
+      ) => {
+        if (options.stateKind !== undefined && !options.offline)
+          throw usageError("--state-kind needs --offline", "add it, or omit --state-kind");
+        const { settingsFrom, snapshotSave, snapshotSaveOffline } = await offlineCommands();
+        print(
+          options.offline
+            ? await snapshotSaveOffline(settingsFrom(options, io), file, io, options)
+            : await snapshotSave(clientOf(command, io), file, io, options),
+        );
+      },
+    );
   snapshot
     .command("info")
     .description("verifies a snapshot and shows its origin")

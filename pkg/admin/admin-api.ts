@@ -5,6 +5,7 @@ import type { ClusterApplication } from "../replication/client/cluster-applicati
 import type { Health, ReplicatorEvent } from "../replication/index.js";
 import type { ConflictEvent } from "../replication/ports/conflict-events.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
+import type { ReadLevel } from "../replication/replicator.js";
 import type { Admission } from "./admission.js";
 import type { AuditLog } from "./auth/audit-log.js";
 import type { Authenticator } from "./auth/authentication.js";
@@ -116,8 +117,8 @@ export interface AdminService {
   verify(): Promise<VerifyReport>;
   /** The progress of the running verification, or the result of the last one. */
   verification(): Promise<VerificationState>;
-  /** Opens a consistent snapshot. The caller must close it. */
-  snapshot(): Promise<SnapshotReader>;
+  /** Opens a consistent snapshot at a read level, by default the node's. The caller must close it. */
+  snapshot(level?: ReadLevel): Promise<SnapshotReader>;
   /** @throws ReplicationError `CONFLICT` if the replication mode does not support the command */
   administer(action: AdminAction, args: { readonly [name: string]: JsonValue }): Promise<JsonValue>;
 

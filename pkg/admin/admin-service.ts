@@ -18,6 +18,7 @@ import {
 import { damageText, isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
+import type { ReadLevel } from "../replication/replicator.js";
 import type { Metrics, RuntimeDeps } from "../runtime/index.js";
 import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 import { Admission } from "./admission.js";
@@ -44,7 +45,7 @@ import type { CanRead } from "./read-availability.js";
 import { VerificationRunner } from "./verification-runner.js";
 
 export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "workers"> {
-  readonly replicator: Replicator & Pick<ReplicatorClient, "order" | "onConflict">;
+  readonly replicator: Replicator & Pick<ReplicatorClient, "order" | "onConflict" | "read">;
   /** Needed if the replicator learns its id only when it starts. */
   readonly nodeId?: string | undefined;
   readonly storage: Pick<
@@ -255,7 +256,8 @@ export class NodeAdminService implements AdminService {
 
   protected async refreshStorageMetrics(): Promise<void> {}
 
-  async snapshot(): Promise<SnapshotReader> {
+  async snapshot(level?: ReadLevel): Promise<SnapshotReader> {
+    if (level !== "ONE") await this.#deps.replicator.read({ level }).catch(rethrowAsStale);
     try {
       return await (this.#deps.snapshot?.() ?? this.#deps.storage.snapshot());
     } catch (error) {
@@ -278,4 +280,11 @@ export class NodeAdminService implements AdminService {
     this.#events.close();
     for (const stop of this.#stopRecording) stop();
   }
+}
+
+function rethrowAsStale(error: unknown): never {
+  if (!(error instanceof ReplicationError)) throw error;
+  const message = `this node may lack acknowledged writes: ${error.message}`;
+  const hint = "use another member, or accept older data with --consistency ONE";
+  throw new ReplicationError(error.code, message, { ...error.details, hint });
 }

@@ -127,13 +127,13 @@ it("the table has every proxy file, and recommends only clients that always reco
       expect(isRecommended ? SERVED : [...SERVED, "stalls", "reopen"]).toContain(cell);
 });
 
-it.for([
-  "examples/proxies/haproxy.cfg",
-  "examples/proxies/sqlite-haproxy.cfg",
-])("%s sets tcp-ut on each server, because HAProxy 2.6 does not inherit it", (file) => {
-  const servers = readFileSync(path.join(ROOT, file), "utf8").match(/^ +server n\d .*/gm);
-  expect(servers.filter((line) => !line.includes(" tcp-ut "))).toEqual([]);
-});
+it.for(["examples/proxies/haproxy.cfg", "examples/proxies/sqlite-haproxy.cfg"])(
+  "%s sets tcp-ut on each server, because HAProxy 2.6 does not inherit it",
+  (file) => {
+    const servers = readFileSync(path.join(ROOT, file), "utf8").match(/^ +server n\d .*/gm);
+    expect(servers.filter((line) => !line.includes(" tcp-ut "))).toEqual([]);
+  },
+);
 
 it.for(["graph", "sqlite"] as const)(
   "%s: each client recovers as the table says, and no write is lost or repeated",

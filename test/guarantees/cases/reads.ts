@@ -121,6 +121,9 @@ export const reads: readonly Guarantee[] = [
         code: expect.stringMatching(/^NO_(LEADER|QUORUM)$/),
       });
       expect(await leader.httpStatus("/read-only")).toBe(503);
+      const save = ["snapshot", "save", cluster.newPath()];
+      await expect(leader.admin(...save)).rejects.toThrow("--consistency ONE");
+      await leader.admin(...save, "--consistency", "ONE");
     },
   },
   ...repeated(["ONE", "LEADER"], ["ONE", "LEADER", "ALL"]).map(

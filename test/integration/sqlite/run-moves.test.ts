@@ -56,26 +56,30 @@ it("RN-12 an endless statement moves the application", async () => {
   expect(await successor.query("SELECT v FROM visits")).toEqual(["request"]);
 });
 
-it("RN-12 a statement has no timeout while its job runs, and then ends the leader's run", repetition(), async () => {
-  const settings = { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" };
-  const [leader, ...others] = await deploy("raft", settings, ["--hang-timeout", "3s"]);
-  expect((await leader.request("/write")).ok).toBe(true);
-  others[0].write(
-    "job.cjs",
-    `require("better-sqlite3")("app.db").exec(\`INSERT INTO visits WITH RECURSIVE n (i) AS
+it(
+  "RN-12 a statement has no timeout while its job runs, and then ends the leader's run",
+  repetition(),
+  async () => {
+    const settings = { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" };
+    const [leader, ...others] = await deploy("raft", settings, ["--hang-timeout", "3s"]);
+    expect((await leader.request("/write")).ok).toBe(true);
+    others[0].write(
+      "job.cjs",
+      `require("better-sqlite3")("app.db").exec(\`INSERT INTO visits WITH RECURSIVE n (i) AS
       (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT i FROM n WHERE i < 0\`)`,
-  );
-  const job = others[0].node([LAUNCHER, "run", "--once", "--", "node", "job.cjs"]);
-  await leader.current.prints("[apply_stalled]");
-  await sleep(6_000);
-  expect(leader.current.err).not.toContain("application_failed");
+    );
+    const job = others[0].node([LAUNCHER, "run", "--once", "--", "node", "job.cjs"]);
+    await leader.current.prints("[apply_stalled]");
+    await sleep(6_000);
+    expect(leader.current.err).not.toContain("application_failed");
 
-  await job.signal("SIGTERM");
-  await leader.current.prints("did not serve for 3 s (a statement has stalled");
-  const [successor] = await servingFirst(others);
-  expect(await leader.current.exited).not.toBe(0);
-  expect(await successor.query("SELECT v FROM visits")).toEqual(["request"]);
-});
+    await job.signal("SIGTERM");
+    await leader.current.prints("did not serve for 3 s (a statement has stalled");
+    const [successor] = await servingFirst(others);
+    expect(await leader.current.exited).not.toBe(0);
+    expect(await successor.query("SELECT v FROM visits")).toEqual(["request"]);
+  },
+);
 
 it("RN-11 a switchover lets the application finish, and a mistaken one leaves it running", async () => {
   const settings = { DRAIN_MS: "2500", NORNICDB_CLUSTER_HA_SYNC_MODE: "semi_sync" };

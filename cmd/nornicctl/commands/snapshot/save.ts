@@ -14,6 +14,7 @@ import type { Client } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult } from "../../output.js";
+import { type ReadLevelOptions, snapshotUrl } from "../../read-level.js";
 import { type LockedNode, type StateOptions, withStoppedNode } from "../stopped-state.js";
 import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
 
@@ -21,10 +22,15 @@ import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the
  * download is durable and verified.
  */
-export function snapshotSave(client: Client, file: string, io: Io): Promise<CommandResult> {
+export function snapshotSave(
+  client: Client,
+  file: string,
+  io: Io,
+  options: ReadLevelOptions,
+): Promise<CommandResult> {
   async function* download(): AsyncGenerator<Uint8Array> {
     let sizeBytes = 0;
-    const body = await client.bytes("/admin/snapshot", (headers) => {
+    const body = await client.bytes(snapshotUrl(options), (headers) => {
       sizeBytes = Number(headers.get("nornic-snapshot-bytes"));
     });
     let isChecked = false;

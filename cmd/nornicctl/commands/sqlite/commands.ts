@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Client } from "../../client.js";
+import { readLevelOption } from "../../read-level.js";
 import type { SettingsOptions } from "../../settings.js";
 import type { CommandHelpers } from "../backup/commands.js";
 import type { ImportOptions } from "./import.js";
@@ -17,6 +18,7 @@ export function addSqliteCommands(program: Command, helpers: Helpers): void {
   withSettings(sqlite.command("export"))
     .description("writes a plain copy of the database, from a running or a stopped node")
     .argument("<file>", "a file that does not exist")
+    .addOption(readLevelOption())
     .action(async (file: string, _options: SettingsOptions, command: Command) => {
       const { sqliteExport } = await import("./export.js");
       print(await sqliteExport(file, command.optsWithGlobals(), clientOf(command), io));

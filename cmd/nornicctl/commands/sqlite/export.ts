@@ -11,9 +11,10 @@ import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/node/
 import { EXIT } from "../../../exit-codes.js";
 import type { Client, ClientOptions } from "../../client.js";
 import { isRunning } from "../../doctor/data.js";
-import { Failure, usageError } from "../../failure.js";
+import { usageError } from "../../failure.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table } from "../../output.js";
+import { type ReadLevelOptions, snapshotUrl } from "../../read-level.js";
 import { type SettingsOptions, settingsFrom } from "../../settings.js";
 import { newSqliteFile } from "../backup/restore-sqlite-file.js";
 import { withStoppedNode } from "../stopped-state.js";
@@ -27,7 +28,7 @@ interface Exported {
 
 export async function sqliteExport(
   path: string,
-  options: SettingsOptions & ClientOptions,
+  options: SettingsOptions & ClientOptions & ReadLevelOptions,
   client: Client,
   io: Io,
 ): Promise<CommandResult> {
@@ -36,9 +37,14 @@ export async function sqliteExport(
     (options.endpoint ?? (options.dataDir ? undefined : io.env.NORNICDB_ENDPOINT)) !== undefined;
   const loaded = isRemote ? undefined : settingsFrom(options, io);
   const isStopped = loaded && existsSync(sqliteFile(loaded.config)) && !isRunning(loaded.config);
+  if (isStopped && (options.consistency ?? "ONE") !== "ONE")
+    throw usageError(
+      "a stopped node has only the read level ONE",
+      "start the node, or omit --consistency",
+    );
   const exported = isStopped
     ? await whileStopped(loaded, (write) => write(file))
-    : await download(client, file, io);
+    : await download(client, snapshotUrl(options), file, io);
   return resultOf({ file, ...exported });
 }
 
@@ -84,18 +90,11 @@ function whileStopped(
   });
 }
 
-async function download(client: Client, file: string, io: Io): Promise<Exported> {
+async function download(client: Client, url: string, file: string, io: Io): Promise<Exported> {
   await requireSqlite(client);
-  const warning = await client.json("/admin/sqlite/barrier", { method: "POST", body: {} }).then(
-    () => undefined,
-    (error: unknown) => {
-      if (!(error instanceof Failure) || error.exit !== EXIT.tryAgain) throw error;
-      return `this member may lack acknowledged writes: ${error.message}`;
-    },
-  );
   let sizeBytes = 0;
   const { manifest, chunks } = await decodeSnapshot(
-    await client.bytes("/admin/snapshot", (headers) => {
+    await client.bytes(url, (headers) => {
       sizeBytes = Number(headers.get("nornic-snapshot-bytes"));
     }),
   );
@@ -109,5 +108,5 @@ async function download(client: Client, file: string, io: Io): Promise<Exported>
   }
   const { position } = manifest;
   await restorePlainFiles({ snapshot: { position, chunks: withProgress }, sizeBytes }, { file });
-  return { position: position.index, warning };
+  return { position: position.index };
 }

@@ -5,6 +5,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { EXISTING_POLICIES, FORMATS } from "../../../../pkg/database/transfer/options.js";
 import type { Io } from "../../io.js";
 import type { Print } from "../../output.js";
+import { readLevelOption } from "../../read-level.js";
 import type { FileGroup } from "./file-group.js";
 
 const choice = (flags: string, text: string, choices: readonly string[]) =>
@@ -184,14 +185,7 @@ function addExport(program: Command, io: Io, print: Print): void {
     )
     .option("--delimiter <character>", "of CSV fields (default: ,)")
     .option("--spreadsheet", "write CSV that spreadsheets read as UTF-8, and with formulas as text")
-    .addOption(
-      choice("--consistency <level>", "read level; the default is the node's", [
-        "ONE",
-        "LEADER",
-        "QUORUM",
-        "ALL",
-      ]),
-    )
+    .addOption(readLevelOption())
     .action(async (file: string | undefined, _options, command: Command) => {
       const { runExport } = await import("./export.js");
       print(await runExport(file, command.optsWithGlobals(), io));

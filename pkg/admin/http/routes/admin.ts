@@ -3,12 +3,13 @@ import { type JsonValue, stringifyJson } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
 import { clusterProblems } from "../../../replication/health/cluster.js";
+import { READ_LEVELS } from "../../../replication/replicator.js";
 import { auditEntry } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { idempotencyKey } from "../headers.js";
 import { objectBody, rejectUnknownFields } from "../object-body.js";
 import { principalOf, throwIfRevoked } from "../principal.js";
-import { stringParam } from "../query-string.js";
+import { enumParam, stringParam } from "../query-string.js";
 import { sendJson } from "../response.js";
 import { openStream } from "../response-stream.js";
 import { addRoute } from "../route.js";
@@ -174,13 +175,15 @@ function addSnapshotRoute(app: FastifyInstance, context: AdminContext): void {
     tag: "admin",
     url: "/admin/snapshot",
     download: "snapshot",
+    query: { consistency: { enum: READ_LEVELS } },
     summary: "Download a consistent snapshot for `restore`",
     responses: { 200: { type: "string", format: "binary" } },
     responseTypes: ["application/octet-stream"],
     problems: [409],
-    handle: async ({ request, reply }) => {
+    handle: async ({ request, reply, query }) => {
+      const level = enumParam(query, "consistency", READ_LEVELS);
       const entry = auditEntry(context, request, { event: "snapshot_download", action: "save" });
-      const snapshot = await service.audit.record(entry, () => service.snapshot());
+      const snapshot = await service.audit.record(entry, () => service.snapshot(level));
       try {
         const out = openStream(context, reply, {
           "content-type": "application/octet-stream",

@@ -15,7 +15,7 @@ const ID = /^\w{1,64}$/;
 export function addImportRoutes(
   app: FastifyInstance,
   context: AdminContext,
-  node: Pick<SqliteNode, "importer" | "replicator">,
+  node: Pick<SqliteNode, "importer">,
 ): void {
   const add = (url: string, summary: string, run: (call: RouteCall) => Promise<object>): void =>
     addRoute(app, context, {
@@ -29,10 +29,7 @@ export function addImportRoutes(
       problems: [409, 504],
       handle: async (call) => sendJson(call.reply, 200, { ...(await run(call)) }),
     });
-  const { importer, replicator } = node;
-  add("barrier", "Wait until this node has every acknowledged write", () =>
-    replicator.read("LEADER"),
-  );
+  const { importer } = node;
   add("imports", "Check that every member can import a file of `bytes`", (call) =>
     importer.check(countOf(call, "bytes")),
   );
