@@ -1,35 +1,25 @@
 import { sh } from "../base/shell.js";
 import { problemIf } from "../replication/health/catalogue.js";
-import { byCommand, type HealthProblem } from "../replication/health/problem.js";
-import { FILES_LEVEL } from "../sqlite/format/files.js";
+import type { HealthProblem } from "../replication/health/problem.js";
 import { FILE_LIMITS } from "./limits.js";
 import type { FileSettings } from "./listed-paths.js";
 import type { Fault, MemberStatus } from "./protocol.js";
 
 /** The response of `GET /admin/files`. */
 export interface FilesStatus extends MemberStatus {
-  readonly state: "waiting" | "comparing" | "idle" | "publishing" | "unreplicated";
+  readonly state: "waiting" | "comparing" | "idle" | "publishing";
   readonly paths: readonly string[];
   readonly failure?: string;
 }
 
 export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings): HealthProblem[] {
-  const { state, failure, lagMs, pending, oldest, setAside } = status;
+  const { failure, lagMs, pending, oldest, setAside } = status;
   const [firstSet] = setAside;
-  const upgrade = byCommand(
-    { name: "upgrade finish", args: [] },
-    (line) => `upgrade every node, and run ${line}`,
-  );
   const publish = {
     text: `compare them (nornicctl files list --set-aside), and then run ${sh`nornicctl files publish ${firstSet ?? "SET"}`}, or delete that set`,
   };
   return [
     ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),
-    ...problemIf(
-      "files_not_replicated",
-      state === "unreplicated" && `the listed files need format level ${FILES_LEVEL}`,
-      { remedy: upgrade },
-    ),
     ...problemIf("files_not_replicated", describe(status, "skipped", "is not replicated")),
     ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written")),
     ...problemIf("files_behind", describe(status, "unwatched", "is scanned before each commit"), {

@@ -6,9 +6,10 @@ import { messageOf } from "../base/message-of.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { FloorGate } from "../replication/upgrade/floor-gate.js";
 import { type Cancel, delay, type Logger } from "../runtime/index.js";
 import { repeatInBackground, systemTimers } from "../runtime/node/time.js";
-import { FILES_LEVEL, type FilesEntry } from "../sqlite/format/files.js";
+import type { FilesEntry } from "../sqlite/format/files.js";
 import type { SqliteMachine } from "../sqlite/replica/machine.js";
 import type { Sender } from "../sqlite/session/sender.js";
 import { FILE_LIMITS } from "./limits.js";
@@ -29,6 +30,7 @@ export interface FileServiceDeps {
   readonly replicator: AnyReplicator;
   readonly machine: SqliteMachine;
   readonly sender: Sender;
+  readonly floor: FloorGate;
   readonly logger: Logger;
   /** The application's processes. */
   pids(): readonly number[];
@@ -39,11 +41,10 @@ export interface FileServiceDeps {
  * - `comparing`: the disk is being compared with the log, or supplies its first files.
  * - `idle`: another member leads.
  * - `publishing`: the application runs here, or did last.
- * - `unreplicated`: the same, but the cluster's format level has no files.
  */
 type State =
   | { readonly name: "waiting" | "comparing" | "idle" }
-  | { readonly name: "publishing" | "unreplicated"; readonly term: number };
+  | { readonly name: "publishing"; readonly term: number };
 
 export class FileService {
   readonly #deps: FileServiceDeps;
@@ -101,11 +102,9 @@ export class FileService {
   }
 
   get status(): FilesStatus {
-    const { settings, machine } = this.#deps;
-    const { name } = this.#state;
-    const isBelowLevel = !this.#hasLevel && !machine.format().isEmpty;
+    const { settings } = this.#deps;
     return {
-      state: isBelowLevel ? "unreplicated" : name,
+      state: this.#state.name,
       paths: settings.listed,
       ...(this.#status ?? NO_STATUS),
       ...(this.#thread.failure && { failure: this.#thread.failure }),
@@ -158,7 +157,7 @@ export class FileService {
    */
   async synchronize(): Promise<number> {
     const isSettled = (): boolean =>
-      !this.#hasLevel || this.#state.name === "idle" || this.#state.name === "publishing";
+      this.#state.name === "idle" || this.#state.name === "publishing";
     for (let waitedMs = 0; !isSettled(); ) {
       if (this.#state.name !== "comparing") waitedMs += POLL_MS;
       if (waitedMs > LEADER_WAIT_MS || this.#closing !== undefined)
@@ -189,11 +188,9 @@ export class FileService {
 
   /** See `publishSet`. */
   async publish(set: string, paths: readonly string[]): Promise<string[]> {
+    await this.#deps.floor.pass();
     await this.#catchUp();
-    if (this.#hasLevel) return this.#thread.calls.call("publish", [set, paths]);
-    throw new ReplicationError("CONFLICT", `nothing was published: that needs ${NEEDED_LEVEL}`, {
-      hint: "upgrade every node, and run nornicctl upgrade finish",
-    });
+    return this.#thread.calls.call("publish", [set, paths]);
   }
 
   close(): Promise<void> {
@@ -201,10 +198,6 @@ export class FileService {
     const { calls, stop } = this.#thread;
     this.#closing ??= calls.call("close", []).then(stop, stop);
     return this.#closing;
-  }
-
-  get #hasLevel(): boolean {
-    return this.#deps.machine.format().level >= FILES_LEVEL;
   }
 
   get #isDeposed(): boolean {
@@ -246,14 +239,10 @@ export class FileService {
 
   #activate(term: number, given?: AbortSignal): Promise<void> {
     const { calls } = this.#thread;
-    const { logger, replicator } = this.#deps;
+    const { floor, replicator } = this.#deps;
     calls.tell("suspend", []);
     return this.#compare(async (signal) => {
-      if (!this.#hasLevel) {
-        const text = `[files] The listed files are not replicated until the cluster has ${NEEDED_LEVEL}: upgrade every node, and run nornicctl upgrade finish`;
-        logger.log("warn", "files_not_replicated", text);
-        return { name: "unreplicated", term };
-      }
+      await floor.pass({ signal });
       const roots = await calls.call("newRoots", []);
       const own = async (): Promise<void> => {
         signal.throwIfAborted();
@@ -285,11 +274,6 @@ export class FileService {
     const pids = this.#deps.pids();
     if (pids.join() !== this.#pids) calls.tell("setPids", [pids]);
     this.#pids = pids.join();
-    if (state.name === "unreplicated" && this.#hasLevel && !this.#isDeposed) {
-      this.#activate(state.term).catch(() => {
-        if (this.#state.name === "waiting") this.#state = state;
-      });
-    }
     if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
     calls.tell("suspend", []);
     // The next tick repeats a failed attempt.
@@ -335,8 +319,6 @@ export class FileService {
     }
   }
 }
-
-const NEEDED_LEVEL = `format level ${FILES_LEVEL}`;
 
 const NO_STATUS: MemberStatus = {
   ...{ count: 0, bytes: 0, pending: 0, lagMs: 0, oldest: null, transfer: null },

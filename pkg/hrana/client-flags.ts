@@ -6,13 +6,12 @@ export type Freshness = "acknowledged" | "available";
 
 export interface FlagStore {
   read(freshness: Freshness): Promise<ClientFlags>;
-  /** @returns false if the cluster's format level cannot store flags */
-  write(changes: FlagChanges): Promise<boolean>;
+  write(changes: FlagChanges): Promise<void>;
 }
 
 /**
  * The replicated flags, with those that only this node has: a flag cannot be written while its
- * client holds the write lock, without a leader, or below format level 10.
+ * client holds the write lock, or without a leader.
  */
 export class BufferedFlags {
   readonly #store: FlagStore;
@@ -48,14 +47,14 @@ export class BufferedFlags {
       const changes = [...written]
         .filter(([, atMs]) => atMs > nowMs)
         .map(([name, atMs]) => [name, Math.ceil(atMs - nowMs)] as const);
-      if (await this.#store.write(changes))
-        this.#unwritten = this.#unwritten.filter(([name, atMs]) => written.get(name) !== atMs);
+      await this.#store.write(changes);
+      this.#unwritten = this.#unwritten.filter(([name, atMs]) => written.get(name) !== atMs);
     });
   }
 
   clear(name: string): Promise<void> {
     this.set([[name, 0]]);
-    return this.#inOrder(async () => void (await this.#store.write([[name, 0]])));
+    return this.#inOrder(() => this.#store.write([[name, 0]]));
   }
 
   #inOrder(write: () => Promise<void>): Promise<void> {

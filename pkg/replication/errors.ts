@@ -90,10 +90,10 @@ export interface ErrorDetails {
   readonly outcome?: "applied" | "partial" | undefined;
   /**
    * Distinguishes some causes of one code. `unconfirmed`: a retry under the same request id settles
-   * the outcome. `format_level`: the feature needs `nornicctl upgrade finish`. `auth_scheme`: the
+   * the outcome. `auth_scheme`: the
    * `Authorization` header is malformed. `certificate`: peers would reject a reloaded certificate.
    */
-  readonly reason?: "unconfirmed" | "format_level" | "auth_scheme" | "certificate" | undefined;
+  readonly reason?: "unconfirmed" | "auth_scheme" | "certificate" | undefined;
   /** The suggested next command or setting. */
   readonly hint?: string | undefined;
   /**

@@ -79,7 +79,7 @@ export class ApplicationState<State extends object> {
   /** SM-30: returns a copy that shares no object with the application's constants, if there can be one. */
   detached(): ApplicationState<State> {
     try {
-      return ApplicationState.deserialize(this.#definition, runAtOnce(this.serialize(true)));
+      return ApplicationState.deserialize(this.#definition, runAtOnce(this.serialize()));
     } catch {
       // The next snapshot reports this defect, which does not stop a node.
       return this;
@@ -139,25 +139,20 @@ export class ApplicationState<State extends object> {
    * Serializes the state and verifies that it can be restored. The log is truncated up to a
    * snapshot, so a field that the snapshot omits would be lost on every replica.
    * The state must not change before the last step.
-   * @param allowsTable - whether every member can read an object table
    * @throws ReplicationError `STORAGE_FAILED` naming the field that differs after the restore
    */
-  *serialize(allowsTable: boolean): Steps<Buffer> {
+  *serialize(): Steps<Buffer> {
     this.#checks?.checkUnchanged();
     const definition = this.#definition;
     const snapshot = snapshotOf(definition, this.value);
     const { depth, hasNullPrototype, isData } = yield* inspect(snapshot);
-    const isDeep = depth > MACHINE_LIMITS.recursionDepthMax;
-    const usesTable = allowsTable && (isDeep || hasNullPrototype);
+    const usesTable = depth > MACHINE_LIMITS.recursionDepthMax || hasNullPrototype;
     let bytes: Buffer;
     yield;
     try {
       bytes = usesTable ? yield* encodeTable(snapshot as object) : serialize(snapshot);
-      // V8 can write a value that is too deep for it to read.
-      if (isDeep && !usesTable) decodeState(bytes);
     } catch (error) {
-      const until = isDeep && !usesTable ? " before nornicctl upgrade finish" : "";
-      throw userCodeError(`snapshot cannot be serialized${until}`, error);
+      throw userCodeError("snapshot cannot be serialized", error);
     }
     yield;
     if (!isData || definition.restore) yield* this.#verify(snapshot);

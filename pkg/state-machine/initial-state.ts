@@ -33,7 +33,7 @@ export class InitialState<State extends object> {
   #createFirst(): ApplicationState<State> {
     const state = ApplicationState.initial(this.#definition);
     try {
-      this.#original = { bytes: runAtOnce(state.serialize(true)) };
+      this.#original = { bytes: runAtOnce(state.serialize()) };
     } catch {
       // The first snapshot reports this defect, which does not stop a node.
       this.#original = { hash: hashIfPossible(state) };

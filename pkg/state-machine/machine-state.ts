@@ -149,7 +149,7 @@ export class MachineState<State extends object> {
   }
 
   serializeApplication(): Steps<Buffer> {
-    return this.application.serialize(this.#format.level >= VERSIONS_LEVEL);
+    return this.application.serialize();
   }
 
   /** The state must not change before the last step. */

@@ -50,8 +50,6 @@ export interface GraphSource {
    * @param key - the `valueKey` of the value, or of the list of values for several properties
    */
   indexedIds(name: string, key: string, limit: number): readonly string[];
-  /** The format level in effect. A store that has applied no entry will start at the newest. */
-  formatLevel(): number;
   /** Fully built indexes on nodes that support range scans. */
   orderedIndexes(): readonly OrderedIndex[];
   /** Range scan, ordered by index key and then by node id. */

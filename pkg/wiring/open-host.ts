@@ -107,7 +107,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       logDirectory: setup.logDirectory,
       dataDirectory: fileSystem.exists(setup.dataDirectory) ? setup.dataDirectory : undefined,
       onlyDeletes: rules && deleteRuleOf(rules),
-      protections: protectionsOf(kind, setup),
+      protections: kind.protections,
       mayRefuseDeletes: kind.unsupported.lowDiskDeletes !== undefined,
       openGate: await prepareGate(levelled),
       openArchive: setup.backup && (await (await loadBackup()).prepareArchive(levelled, log)),
@@ -123,7 +123,10 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       return toHost("ha_standby", await openHaMode(levelled, setup.ha, log));
     }
     if (setup.raft === undefined)
-      return toHost("standalone", new StandaloneMode({ nodeId, log, level }));
+      return toHost(
+        "standalone",
+        new StandaloneMode({ nodeId, log, level, clock: deps.system.clock, logger: deps.logger }),
+      );
     const { openRaftMode, openRegionMode } = await loadRaftMode();
     const { region, settings } = setup.raft;
     const name = settings.region === undefined ? "raft" : "multi_region";
@@ -138,15 +141,6 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
 }
 
 type ToHost = <S, I extends Tagged, E extends Tagged>(name: ModeName, mode: Mode<S, I, E>) => Host;
-
-/** A cluster with a primary region has the protections of mode `raft`. */
-function protectionsOf(
-  { protections }: KindTraits,
-  { raft }: NodeSetup,
-): KindTraits["protections"] {
-  if (raft?.settings.region === undefined) return protections;
-  return protections?.filter(({ modes }) => modes?.includes("raft") ?? true);
-}
 
 /** The leader's clock if the state machine takes its time from it; otherwise the gate of the rules. */
 async function prepareGate(deps: OpenHostDeps & { readonly level: FormatLevelCache }) {

@@ -6,11 +6,11 @@ import { promisify } from "node:util";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { nodeEnvironment } from "../../cmd/testing/launcher/index.js";
 import type { Transaction } from "../../pkg/api/sqlite.js";
+import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openStateMachine } from "../harness/library.js";
 import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
 import {
-  RELEASE_LEVELS,
   releasedFile,
   releasedJson,
   releasesFrom,
@@ -101,7 +101,7 @@ describe.each(releasesFrom("20ce6cc"))("data written by %s opens intact", (relea
 });
 
 describe.each(releasesFrom("37652fb"))("an application's data of %s opens intact", (release) => {
-  const level = RELEASE_LEVELS[release];
+  const level = LEVEL_FLOOR;
   const unpack = (name: string) => unpackReleased(release, name, newDirectory());
 
   async function expectNotes(dataDir: string): Promise<void> {

@@ -2,9 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openGraph } from "../harness/library.js";
 import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
+import { requires } from "../harness/prerequisites.js";
+import { buildReleased } from "../harness/released.js";
 import {
   RELEASES,
   type Release,
@@ -65,8 +68,12 @@ async function startEmbedded(dataDir: string, settings: Record<string, string>):
   };
 }
 
-async function startProcess(dataDir: string, environment: Record<string, string>): Promise<Node> {
-  const node = await startNornicd({ dataDir, environment });
+async function startProcess(
+  dataDir: string,
+  environment: Record<string, string>,
+  program?: string,
+): Promise<Node> {
+  const node = await startNornicd({ dataDir, environment, program });
   return { url: node.url, ...(await listenersOf(node)), close: () => node.kill("SIGKILL") };
 }
 
@@ -76,10 +83,18 @@ const startNode = repeated(startEmbedded, startProcess);
  * Waits for a port that is in use, because member addresses are stored in the fixture and cannot
  * change.
  */
-async function start(dataDir: string, environment: Record<string, string> = {}): Promise<Node> {
+async function start(
+  dataDir: string,
+  environment: Record<string, string> = {},
+  program?: string,
+): Promise<Node> {
   for (;;) {
     try {
-      const node = await startNode(dataDir, { ...BOLT_AND_SQL, ...environment });
+      const node = await (program ? startProcess : startNode)(
+        dataDir,
+        { ...BOLT_AND_SQL, ...environment },
+        program,
+      );
       running.push(node);
       return node;
     } catch (error) {
@@ -99,16 +114,52 @@ async function contentOf({ url }: Node): Promise<Content> {
   const found = await httpRequest(
     `${url}/nodes?consistency=ONE&label=Person&where.group=3&limit=${PAGE}`,
   );
-  const { body } = await httpRequest(`${url}/query`, "POST", {
+  const { status, text, body } = await httpRequest(`${url}/query?consistency=ONE`, "POST", {
     statement: EDGES,
-    consistency: "ONE",
   });
+  expect(status, text).toBe(200);
   const edges = body.rows.map(
     ([id, from, to, type, properties]: [string, string, string, string, object]) => {
       return { id, from, to, type, properties };
     },
   );
   return { nodes, edges, indexed: found.body.items.map(({ id }: { id: string }) => id) };
+}
+
+async function stop(node: Node): Promise<void> {
+  running.splice(running.indexOf(node), 1);
+  await node.close();
+}
+
+const levelOf = async ({ url }: Node) => (await httpRequest(`${url}/admin/upgrade`)).body.level;
+const put = ({ url }: Node, id: string) => httpRequest(`${url}/nodes/${id}`, "PUT", {});
+
+async function expectPut(node: Node, id: string): Promise<void> {
+  const { status, text } = await put(node, id);
+  expect(status, text).toBe(201);
+}
+
+async function expectNode({ url }: Node, id: string): Promise<void> {
+  await until(`${url} has ${id}`, async () => {
+    return (await httpRequest(`${url}/nodes/${id}?consistency=ONE`)).status === 200;
+  });
+}
+
+function leaderOf(nodes: readonly Node[]): Promise<Node> {
+  return until("a node leads", async () => {
+    const probes = await Promise.all(nodes.map(({ url }) => httpRequest(`${url}/leader`)));
+    return nodes[probes.findIndex(({ status }) => status === 200)];
+  });
+}
+
+async function expectEqualReplicas(nodes: readonly Node[]): Promise<void> {
+  const { body } = await httpRequest(`${(await leaderOf(nodes)).url}/admin/verify`, "POST", {});
+  expect(body).toMatchObject({ equal: true });
+}
+
+async function nornicctl(...args: string[]): Promise<void> {
+  const { code, err } = await runNode([NORNICCTL, ...args]);
+  expect(code, err).toBe(0);
 }
 
 /** Every node returns what the release returned for the same store, and replicates a new write. */
@@ -141,17 +192,12 @@ async function holds(nodes: readonly Node[], release: Release, name: string): Pr
       expect(await runRecordedQueries(node, statements)).toEqual(expected);
     }
   }
-  const leader = await until("a node leads", async () => {
-    const probes = await Promise.all(nodes.map(({ url }) => httpRequest(`${url}/leader`)));
-    return nodes[probes.findIndex(({ status }) => status === 200)];
-  });
-  const { status, text } = await httpRequest(`${leader.url}/nodes/new`, "PUT", { labels: ["New"] });
-  expect(status, text).toBe(201);
-  for (const { url } of nodes) {
-    await until(`${url} has it`, async () => {
-      return (await httpRequest(`${url}/nodes/new?consistency=ONE`)).status === 200;
-    });
+  await expectPut(await leaderOf(nodes), "new");
+  for (const node of nodes) {
+    await expectNode(node, "new");
+    expect(await levelOf(node)).toBe(LEVEL_FLOOR);
   }
+  await expectEqualReplicas(nodes);
 }
 
 interface Member {
@@ -162,64 +208,153 @@ interface Member {
 
 const at = ({ port }: Member) => `127.0.0.1:${port}`;
 
+/** The settings of each deployment of the fixtures, given a member and one of its peers. */
+const DEPLOYMENTS = {
+  raft: () => ({ NORNICDB_CLUSTER_MODE: "raft" }),
+  pair: (own: Member, other: Member) => ({
+    NORNICDB_CLUSTER_MODE: "ha_standby",
+    NORNICDB_CLUSTER_HA_ROLE: own.id === "p1" ? "primary" : "standby",
+    NORNICDB_CLUSTER_HA_PEER_ADDR: at(other),
+  }),
+  regions: (own: Member, other: Member) => ({
+    NORNICDB_CLUSTER_MODE: "multi_region",
+    NORNICDB_CLUSTER_REGION_ID: `${own.region}`,
+    NORNICDB_CLUSTER_REMOTE_REGIONS: `${other.region}:${at(other)}`,
+  }),
+};
+
+const newDirectory = () => mkdtempSync(path.join(folder, "data-"));
+
+/** Unpacks a deployment. @returns a function for each member that starts it */
+function membersOf(release: Release, name: keyof typeof DEPLOYMENTS) {
+  const members = releasedJson<Member[]>(release, `${name}-nodes`);
+  return members.map((own) => {
+    const dataDir = unpackReleased(release, `${name}-${own.id}`, newDirectory());
+    const environment = {
+      NORNICDB_CLUSTER_NODE_ID: own.id,
+      NORNICDB_CLUSTER_BIND_ADDR: at(own),
+      ...DEPLOYMENTS[name](own, members.find((one) => one !== own) as Member),
+    };
+    return Object.assign((program?: string) => start(dataDir, environment, program), { dataDir });
+  });
+}
+
 describe.each(RELEASES)("data written by %s opens intact", (release) => {
-  const unpack = (name: string) => unpackReleased(release, name, path.join(folder, release, name));
+  const unpack = (name: string) => unpackReleased(release, name, newDirectory());
 
-  /** @param settingsOf - additional settings of a member, given one of its peers */
-  async function startMembers(
-    name: string,
-    mode: string,
-    settingsOf: (own: Member, other: Member) => Record<string, string> = () => ({}),
-  ): Promise<Node[]> {
-    const members = releasedJson<Member[]>(release, `${name}-nodes`);
-    const nodes = members.map((own) =>
-      start(unpack(`${name}-${own.id}`), {
-        NORNICDB_CLUSTER_MODE: mode,
-        NORNICDB_CLUSTER_NODE_ID: own.id,
-        NORNICDB_CLUSTER_BIND_ADDR: at(own),
-        ...settingsOf(own, members.find((one) => one !== own) as Member),
-      }),
-    );
-    return Promise.all(nodes);
-  }
+  it("standalone", async () => {
+    await holds([await start(unpack("standalone"))], release, "standalone");
+  });
 
-  it.each(["standalone", "standalone-killed"])("%s", async (name) => {
-    await holds([await start(unpack(name))], release, "standalone");
+  it("standalone, killed, and its restored backup", async () => {
+    const backup = `file://${newDirectory()}`;
+    const node = await startEmbedded(unpack("standalone-killed"), {
+      ...BOLT_AND_SQL,
+      NORNICDB_BACKUP_URL: backup,
+    });
+    running.push(node);
+    await holds([node], release, "standalone");
+    const content = await contentOf(node);
+    await stop(node);
+    const dataDir = newDirectory();
+    await nornicctl("restore", "--from", backup, "--data-dir", dataDir);
+    expect(await contentOf(await start(dataDir))).toEqual(content);
   });
 
   it("a snapshot", async () => {
     const file = path.join(folder, `${release}.snapshot`);
     const dataDir = path.join(folder, release, "restored");
     writeFileSync(file, releasedFile(release, "standalone.snapshot"));
-    const { code, err } = await runNode([
-      NORNICCTL,
-      "snapshot",
-      "restore",
-      file,
-      "--data-dir",
-      dataDir,
-    ]);
-    expect(code, err).toBe(0);
+    await nornicctl("snapshot", "restore", file, "--data-dir", dataDir);
     await holds([await start(dataDir)], release, "standalone");
   });
 
-  it("a cluster", async () => {
-    await holds(await startMembers("raft", "raft"), release, "raft");
+  it.each(["raft", "pair", "regions"] as const)("%s", async (name) => {
+    await holds(await Promise.all(membersOf(release, name).map((one) => one())), release, name);
+  });
+});
+
+describe("the raise of old data", () => {
+  it("UP-7 needs a majority and nothing else, and a member without one only reads", async () => {
+    const [first, second, third] = membersOf("cd62eb7", "raft");
+    await nornicctl(
+      "snapshot",
+      "save",
+      "--offline",
+      `${newDirectory()}/s`,
+      "--data-dir",
+      first.dataDir,
+    );
+    const alone = await first();
+    expect((await contentOf(alone)).edges.length).toBeGreaterThan(0);
+    const refused = await httpRequest(`${alone.url}/nodes/early?timeout=300ms`, "PUT", {});
+    expect([refused.status, await levelOf(alone)]).toEqual([503, 1]);
+
+    const majority = [alone, await second()];
+    await leaderOf(majority);
+    await expect.poll(() => levelOf(alone), CATCH_UP).toBe(LEVEL_FLOOR);
+    await holds([...majority, await third()], "cd62eb7", "raft");
   });
 
-  it("a pair", async () => {
-    const nodes = await startMembers("pair", "ha_standby", (own, other) => ({
-      NORNICDB_CLUSTER_HA_ROLE: own.id === "p1" ? "primary" : "standby",
-      NORNICDB_CLUSTER_HA_PEER_ADDR: at(other),
-    }));
-    await holds(nodes, release, "pair");
+  it("UP-7 may use the disk reserve, so that deletes can free space", async () => {
+    const dataDir = unpackReleased("cd62eb7", "standalone", newDirectory());
+    const node = await start(dataDir, { NORNICDB_DISK_RESERVE_BYTES: String(10 ** 12) });
+    const [{ id }] = (await contentOf(node)).nodes;
+    const url = `${node.url}/nodes/${encodeURIComponent(id)}?detach=true`;
+    const { status, text } = await httpRequest(url, "DELETE");
+    expect(status, text).toBeLessThan(300);
+    expect((await put(node, "new")).text).toMatch(/disk is nearly full/);
+    expect(await levelOf(node)).toBe(LEVEL_FLOOR);
   });
 
-  it("two regions", async () => {
-    const nodes = await startMembers("regions", "multi_region", (own, other) => ({
-      NORNICDB_CLUSTER_REGION_ID: `${own.region}`,
-      NORNICDB_CLUSTER_REMOTE_REGIONS: `${other.region}:${at(other)}`,
-    }));
-    await holds(nodes, release, "regions");
+  it.each(["cd62eb7", "20ce6cc"] as const)(
+    "UP-7 happens in each region of %s alone, and their writes merge",
+    async (release) => {
+      const regions = membersOf(release, "regions");
+      for (const [at, startRegion] of regions.entries()) {
+        const node = await startRegion();
+        await expectPut(await leaderOf([node]), `alone${at}`);
+        expect(await levelOf(node)).toBe(LEVEL_FLOOR);
+        await stop(node);
+      }
+      const nodes = await Promise.all(regions.map((one) => one()));
+      for (const node of nodes) for (const id of ["alone0", "alone1"]) await expectNode(node, id);
+      const ids = async (node: Node) => (await contentOf(node)).nodes.map(({ id }) => id).sort();
+      await expect.poll(() => ids(nodes[0]), CATCH_UP).toEqual(await ids(nodes[1]));
+    },
+  );
+
+  it("UP-8 is asked of a leader on the previous release", requires("history"), async () => {
+    const program = await buildReleased();
+    const members = membersOf("d287e9c5", "raft");
+    const nodes = await Promise.all(members.map((one) => one(program)));
+    const leader = nodes.indexOf(await leaderOf(nodes));
+    const [upgraded, silent] = [0, 1, 2].filter((at) => at !== leader);
+    await stop(nodes[upgraded]);
+    nodes[upgraded] = await members[upgraded]();
+    await until("the upgraded member is ready", async () => {
+      return (await httpRequest(`${nodes[upgraded].url}/readyz`)).status === 200;
+    });
+    await stop(nodes[silent]);
+    const refused = await httpRequest(`${nodes[upgraded].url}/nodes/early?timeout=1s`, "PUT", {});
+    expect(refused.status, refused.text).toBe(503);
+    expect(refused.text).toMatch(/was not sent.*stays at level 12.*nornicctl upgrade finish/s);
+
+    nodes[silent] = await members[silent](program);
+    await expectPut(nodes[upgraded], "mixed");
+    expect(await levelOf(nodes[leader])).toBe(LEVEL_FLOOR);
+    expect((await httpRequest(`${nodes[leader].url}/nodes/mixed`, "DELETE")).status).toBeLessThan(
+      300,
+    );
+    for (const at of [silent, leader]) {
+      await stop(nodes[at]);
+      nodes[at] = await members[at]();
+    }
+    await holds(nodes, "d287e9c5", "raft");
+    const { body } = await httpRequest(`${nodes[0].url}/health`);
+    expect(body.replication.history.inactive).toEqual([
+      expect.stringMatching(/^kept types/),
+      expect.stringMatching(/^required encryption/),
+    ]);
   });
 });

@@ -117,9 +117,9 @@ describe("an added command in a cluster without a list", () => {
 
   it("warns once, and keeps writing, if no member reports the previous commands", async () => {
     const cluster = await unlisted(first);
-    await cluster.deploy(["a", "b"], second);
-    await cluster.lead("a");
-    await cluster.stop("c");
+    for (const name of cluster.names) await cluster.stop(name);
+    for (const name of ["a", "b"]) await cluster.start(name, second);
+    await cluster.settle();
     for (const key of ["l", "m"]) await cluster.apply(set(key));
     expect(cluster.events("warn").filter((one) => one === "commands_unchecked")).toHaveLength(1);
   });

@@ -35,14 +35,10 @@ const PORTS = {
 };
 
 /** A standalone node that runs in this thread. */
-async function startNode(folder: string, timers: Timers | undefined, level: number | undefined) {
+async function startNode(folder: string, timers: Timers | undefined) {
   const env = { NORNICDB_DATA_DIR: folder, NORNICDB_CLUSTER_THREADS: "single" };
   const path = join(folder, "graph.db");
   const storage = await openSqliteStorage({ path, threads: "single", timers });
-  if (level !== undefined) {
-    const format = storage.format?.bind(storage);
-    storage.format = async () => ({ level: (await format?.())?.level ?? 1, newest: level });
-  }
   const replicator = createReplicator(loadConfig({ env }).config, storage);
   await replicator.start();
   const transactions = new TransactionManager({ replicator, storage, nodeId: "n1", ...PORTS });
@@ -64,7 +60,6 @@ export async function openQueryFixture({
   checkpoint,
   inline,
   overrides,
-  level,
   isColumnar = true,
   writeSets,
 }: {
@@ -76,15 +71,13 @@ export async function openQueryFixture({
   /** Runs short statements outside `host`, which then stands for the workers. */
   inline?: (storage: { readonly path: string }) => QueriesParts["inline"];
   overrides?: Partial<QueriesParts>;
-  /** The format level that the first write selects. Default: the newest. */
-  level?: number;
   /** If false, every write passes through a write set and is logged as a list of operations. */
   isColumnar?: boolean;
   /** The memory for write sets, as on a node with a memory budget. */
   writeSets?: ByteBudget;
 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), "query-"));
-  const node = await startNode(folder, timers, level);
+  const node = await startNode(folder, timers);
   const { storage, replicator, transactions, service } = node;
   const { memory, readCache } = openBudgets(createSharedBudgets(), CALLER_SLOT);
   const snapshots = new GraphSnapshots(storage.path, readCache);
@@ -133,8 +126,6 @@ export async function openQueryFixture({
     findRequest: (requestId) => storage.findRequest(requestId),
     write,
     beginUsers: (actor, options) => service.beginUsers(actor, options),
-    settleLevel: (signal) => service.settleLevel(signal),
-    allowsNewer: () => service.allows("note"),
     ...overrides,
   });
 

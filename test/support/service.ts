@@ -21,7 +21,12 @@ import {
   unpackPayloads,
 } from "../../pkg/replication/index.js";
 import type { ConflictEvent } from "../../pkg/replication/ports/conflict-events.js";
-import { type Entry, encodeLevel, type StateMachine } from "../../pkg/replication/ports/index.js";
+import {
+  type Entry,
+  encodeLevel,
+  RAISE_VERSION_ACTION,
+  type StateMachine,
+} from "../../pkg/replication/ports/index.js";
 import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
 import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
 import type { MemoryStorageOptions } from "../../pkg/storage/memory/memory-storage.js";
@@ -121,8 +126,8 @@ export class DirectReplicator implements Replicator {
   leaderAddr = () => null;
   leaderId = () => this.nodeId();
   async order(action: string) {
-    if (action !== "upgrade status") throw new Error(`unexpected admin command: ${action}`);
-    return { level: this.storage.format()?.newest ?? 1 };
+    if (action !== RAISE_VERSION_ACTION) throw new Error(`unexpected admin command: ${action}`);
+    return null;
   }
   mode = () => "standalone" as const;
   nodeId = () => "n1" as NodeId;

@@ -76,7 +76,7 @@ export class Instance {
 
   /** The instance that `definition` restores from a snapshot of this one. */
   restoredBy(definition: Definition): Instance {
-    const snapshot = this.#sandbox(() => runAtOnce(this.#state.serialize(true)));
+    const snapshot = this.#sandbox(() => runAtOnce(this.#state.serialize()));
     return new Instance(definition, this.#sandbox, this.#version, snapshot);
   }
 }

@@ -81,20 +81,12 @@ async function deriveKeys(text: string, salt: Buffer, iterations: number): Promi
   return toKeys(await promisify(pbkdf2)(text, salt, iterations, KEY_BYTES, "sha256"));
 }
 
-/**
- * A verifier with a random salt, in PostgreSQL's text form (RFC 5803).
- * @param allowsRawKeys - whether the format level allows a second pair of keys
- */
-export async function createVerifier(
-  password: string,
-  random: Random,
-  allowsRawKeys?: () => Promise<boolean>,
-): Promise<string> {
+/** A verifier with a random salt, in PostgreSQL's text form (RFC 5803). */
+export async function createVerifier(password: string, random: Random): Promise<string> {
   const salt = Buffer.from(random.bytes(SALT_BYTES));
-  const spellings = spellingsOf(password);
-  const kept =
-    spellings.length > 1 && (await allowsRawKeys?.()) ? spellings : spellings.slice(0, 1);
-  const keys = await Promise.all(kept.map((text) => deriveKeys(text, salt, ITERATIONS)));
+  const keys = await Promise.all(
+    spellingsOf(password).map((text) => deriveKeys(text, salt, ITERATIONS)),
+  );
   const pairs = keys.map(
     ({ storedKey, serverKey }) => `${storedKey.toString("base64")}:${serverKey.toString("base64")}`,
   );

@@ -114,7 +114,7 @@ export class Housekeeper {
   }
 
   async #audit(): Promise<void> {
-    const { repository, schedule, clock, source } = this.#deps;
+    const { repository, schedule, clock } = this.#deps;
     const { writer, onOtherWriter } = this.#assignment;
     const { snapshot, archived } = writer;
     const beganMs = clock.monotonicMs();
@@ -139,7 +139,7 @@ export class Housekeeper {
     ]);
     if (schedule.appendOnly) return;
     if (clock.monotonicMs() >= this.#pruneAtMs && (await this.#prune(catalog))) this.#auditNext();
-    else if ((await source.status()).mayMerge) this.#tasks = this.#merger.plan(catalog);
+    else this.#tasks = this.#merger.plan(catalog);
     const merged = this.#tasks.reduce((sum, { parts }) => sum + parts.length, 0);
     // A backlog of unmerged segments must not set the pace of its own removal.
     if (merged > objects / 2) this.#auditAtMs = Math.min(this.#auditAtMs, beganMs + auditMs);

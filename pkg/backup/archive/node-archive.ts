@@ -53,9 +53,6 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
 }
 
-/** Earlier releases read a merged segment, but not while it is made, nor across a fork. */
-const MERGE_LEVEL = 8;
-
 /** The node's side of the backup: serves the archiver, and holds the log for it. */
 export class NodeArchive implements LogArchive, ArchiveSource {
   readonly #deps: NodeArchiveDeps;
@@ -263,7 +260,6 @@ export class NodeArchive implements LogArchive, ArchiveSource {
         Math.min(this.#atStart.level, this.#deps.formatLevel() ?? 0) >=
         (this.#deps.replayLevel ?? Number.POSITIVE_INFINITY),
       modifications: this.#modifications,
-      mayMerge: (this.#deps.formatLevel() ?? MERGE_LEVEL) >= MERGE_LEVEL,
     };
   }
 

@@ -28,8 +28,6 @@ export interface SourceStatus {
   readonly replaysWithoutCode?: boolean | undefined;
   /** How often the state has changed without a log entry since the start. */
   readonly modifications?: number | undefined;
-  /** Whether the format level allows merging segments. */
-  readonly mayMerge: boolean;
 }
 
 /** Consecutive entries of one term, in the encoding of a segment. */

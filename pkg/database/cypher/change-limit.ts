@@ -19,12 +19,8 @@ export class ChangeLimitError extends CypherError {
   constructor(
     readonly changesMax: number,
     work: keyof typeof SIZE_ADVICE,
-    readonly awaitsUpgrade = false,
   ) {
-    const limit = awaitsUpgrade
-      ? "is the limit until nornicctl upgrade finish"
-      : "cannot fit in one command";
-    const message = `The transaction changes more than ${changesMax} entities, which ${limit}. ${SIZE_ADVICE[work]}`;
+    const message = `The transaction changes more than ${changesMax} entities, which cannot fit in one command. ${SIZE_ADVICE[work]}`;
     super("ArgumentError", "TooLarge", message, { phase: "runtime" });
   }
 }

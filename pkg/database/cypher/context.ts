@@ -20,15 +20,8 @@ export interface QueryContext {
   readonly mergedId?:
     | ((kind: "node" | "edge", description: string, salt: number) => string | undefined)
     | undefined;
-  /**
-   * What the description for `mergedId` covers: the new `entity` alone, or the whole `pattern`. The
-   * default, `canonical`, also ignores the order of labels and the spelling of numbers.
-   */
-  readonly mergeIdentity?: "entity" | "pattern" | "canonical" | undefined;
   /** Whether the entries of the write set get their `Annotations`. */
   readonly recordsIntents?: boolean | undefined;
-  /** Whether the annotations include what a statement depends on. */
-  readonly recordsDependencies?: boolean | undefined;
   /** Those of the running statement. The engine sets them. */
   readonly dependencies?: Dependencies | undefined;
   /** Called with each entity that MERGE creates, so that its pattern can be locked. */
@@ -39,8 +32,6 @@ export interface QueryContext {
   readonly memory?: QueryMemory | undefined;
   /** The most entities that the transaction may change. */
   readonly changesMax?: number | undefined;
-  /** A higher format level would raise `changesMax`. */
-  readonly limitAwaitsUpgrade?: boolean | undefined;
   /** Rows of a CSV file. Absent: LOAD CSV is refused. */
   readonly readCsv?: (url: string, options: CsvOptions) => Iterable<Value>;
   /**

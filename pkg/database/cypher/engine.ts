@@ -228,7 +228,7 @@ export class PreparedQuery {
   }
 
   #ownContext(context: QueryContext): QueryContext {
-    if (!context.recordsDependencies || !this.writes || this.#query === undefined) return context;
+    if (!context.recordsIntents || !this.writes || this.#query === undefined) return context;
     this.#dependencies ??= dependenciesOf(this.#query);
     return { ...STABLE_SHAPE, ...context, dependencies: this.#dependencies };
   }

@@ -19,7 +19,6 @@ export interface Notice {
     | "DroppedCsvValues"
     | "CartesianProduct"
     | "UnavailableNode"
-    | "NotSerializable"
     | "ShadowedVariable"
     | "EmptyBatch"
     | "WriteBeforeBatches";

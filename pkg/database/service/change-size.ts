@@ -12,8 +12,6 @@ import type { ServiceStorage } from "./service-storage.js";
 const ENTITIES_MIN = Math.floor(
   STORAGE_LIMITS.changedCharsMax / STORAGE_LIMITS.commandBytesMax / 2,
 );
-/** V8's maximum string length: the only bound on a write set without `changesBound`. */
-const STRING_LENGTH_MAX = 536_870_888;
 /** Entities looked up before yielding to the event loop. */
 const BATCH_SIZE = 500;
 /** The copies that the writer holds of an entity that it updates, and of one that it discards. */
@@ -29,15 +27,13 @@ export async function checkChangeSize(
   operations: readonly Operation[],
   storage: Pick<ServiceStorage, "storedBytes">,
   timers: Timers,
-  isBounded: () => Promise<boolean>,
 ): Promise<void> {
   if (operations.length < ENTITIES_MIN || storage.storedBytes === undefined) return;
   if (operations.every(isCreation)) return;
   const keys = [...new Set(operations.flatMap(changedKey))];
   if (keys.length < ENTITIES_MIN) return;
-  let bytesMax = STORAGE_LIMITS.changedCharsMax / 2;
+  const bytesMax = STORAGE_LIMITS.changedCharsMax / 2;
   for await (const bytes of runningTotals(keys, storage, timers)) {
-    if (bytes > bytesMax && !(await isBounded())) bytesMax = STRING_LENGTH_MAX;
     if (bytes <= bytesMax) continue;
     throw new ReplicationError(
       "TOO_LARGE",

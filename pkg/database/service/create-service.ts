@@ -15,18 +15,19 @@ import {
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
+import { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
 import type { Random } from "../../runtime/index.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
-import { LEVEL_FIRST } from "../../storage/apply/format-level.js";
+import { isFeatureEnabled, LEVEL_FLOOR } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import { CommandSizeError } from "../../storage/graph/command-size-error.js";
 import { encodePackedOperations, encodeValidated } from "../../storage/graph/commands.js";
 import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import { readAtBookmark } from "../../storage/graph/queries.js";
-import { inspectOperations } from "../../storage/graph/validate.js";
+import { validateOperations } from "../../storage/graph/validate.js";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -43,7 +44,6 @@ import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
-import { FormatLevels } from "./format-levels.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { toRequestId } from "./request-id.js";
 import type {
@@ -98,10 +98,12 @@ class NodeService extends NodeAdminService implements Service {
   readonly #feed: ChangeFeed;
   readonly #conflictMetrics: ConflictMetrics | undefined;
   readonly #adminActions: AdminActions;
-  readonly #levels: FormatLevels;
+  readonly #floor: FloorGate;
   readonly #readLevel: ReadLevel;
   /** True in an active-active region with a memory budget. */
   readonly #budgetsHistory: boolean;
+  /** The highest level seen in local storage. Levels never decrease, and asking costs a thread hop. */
+  #level = 0;
 
   constructor(deps: ServiceDeps) {
     const { storage, replicator, timers, metrics } = deps;
@@ -118,7 +120,7 @@ class NodeService extends NodeAdminService implements Service {
       ? conflictActions(storage, replicator, () => this.#passBarrier())
       : {};
     this.#budgetsHistory = hasConflicts(storage) && this.memory !== undefined;
-    this.#levels = new FormatLevels(deps);
+    this.#floor = new FloorGate({ ...deps, format: () => storage.format?.() });
     deps.transactions?.registry.onSignal(auditSignals(this.audit));
   }
 
@@ -138,14 +140,13 @@ class NodeService extends NodeAdminService implements Service {
   writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt> {
     const changes = { entities: batch.length, storedEntities: 0, fields: batch.fields };
     const command = this.#budgetsHistory ? { ...batch, changes } : batch;
-    return this.#measureWrite(() => this.#replicate(command, options, options.claim));
+    return this.#measureWrite(() => this.#replicateAtFloor(command, options, options.claim));
   }
 
   writeRows(command: RowCommand, options: RowWriteOptions = {}): Promise<Receipt> {
-    return this.#measureWrite(async () => {
-      await this.requireTables(options.signal);
-      return this.#replicate(encodeRows(command), options, options.claim);
-    });
+    return this.#measureWrite(async () =>
+      this.#replicateAtFloor(encodeRows(command), options, options.claim),
+    );
   }
 
   beginUsers(actor: Principal | undefined, options: UserTransactionOptions = {}): UserTransaction {
@@ -161,11 +162,8 @@ class NodeService extends NodeAdminService implements Service {
           term: options.term,
           isQuery: true,
         }),
-      requireLevel: (signal) =>
-        this.#levels.require("users", "stored users", { signal, timeoutMs: options.timeoutMs }),
-      allows: (feature) => this.#levels.allows(feature),
       replicate: (command, given) =>
-        this.#measureWrite(() => this.#replicate(command, given, undefined)),
+        this.#measureWrite(() => this.#replicateAtFloor(command, given, undefined)),
     };
     return new AuditedUserTransaction({ ...deps, audit: this.audit }, actor, options);
   }
@@ -189,20 +187,10 @@ class NodeService extends NodeAdminService implements Service {
     }
   }
 
-  allows(feature: LevelFeature): Promise<boolean> {
-    return this.#levels.allows(feature);
-  }
-
-  hasReached(feature: LevelFeature): Promise<boolean> {
-    return this.#levels.hasReached(feature);
-  }
-
-  settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void> {
-    return this.#levels.settle({ signal, timeoutMs });
-  }
-
-  requireTables(signal?: AbortSignal): Promise<void> {
-    return this.#levels.require("tables", "SQL tables", { signal });
+  async hasReached(feature: LevelFeature): Promise<boolean> {
+    if (!isFeatureEnabled(feature, this.#level))
+      this.#level = Math.max(this.#level, (await this.#deps.storage.format?.())?.level ?? 0);
+    return isFeatureEnabled(feature, this.#level);
   }
 
   getNode(id: string, options?: ReadOptions) {
@@ -294,16 +282,15 @@ class NodeService extends NodeAdminService implements Service {
   async #apply(operations: unknown, options: WriteOptions): Promise<Receipt> {
     this.#checkTimeout(options.timeoutMs);
     const left = startCountdown(options, this.#deps.clock);
-    const plain = normalizeOperations(operations);
-    const { operations: valid, level } = inspectOperations(plain);
+    const valid = validateOperations(normalizeOperations(operations), LEVEL_FLOOR);
     const requestId = toRequestId(options.requestId);
-    // Fast path: one operation that every format level supports needs no asynchronous check.
+    // Fast path: one plain operation needs no asynchronous check.
     const isSingle = valid.length === 1 && !(this.#budgetsHistory && valid.some(detaches));
     const isSimple =
-      level <= LEVEL_FIRST && isSingle && !options.omitsResults && !mayHaveFloats(valid);
+      this.#floor.isOpen && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
       ? withId(encodeValidated(valid, formOf(options), options.isReadable), requestId)
-      : this.#prepare(plain, { operations: valid, level }, requestId, options);
+      : this.#prepare(valid, requestId, options);
     const receipt = await (options.isOrdered && !options.signal?.aborted
       ? this.#calls.send(prepared, options, (command, hold) =>
           this.#submit(valid, command, left?.() ?? options, hold),
@@ -316,50 +303,22 @@ class NodeService extends NodeAdminService implements Service {
   }
 
   async #prepare(
-    plain: unknown,
-    { operations: valid, level }: ReturnType<typeof inspectOperations>,
+    valid: readonly Operation[],
     requestId: Command["requestId"],
     options: WriteOptions,
   ): Promise<GraphCommand> {
-    if (level > LEVEL_FIRST) await this.#levels.check(plain, level, options);
+    await this.#floor.pass(options);
     const { storage, timers } = this.#deps;
-    await checkChangeSize(valid, storage, timers, () => this.allows("changesBound"));
+    await checkChangeSize(valid, storage, timers);
     const isSeveral = valid.length > 1;
     const storedBytes =
       this.memory && isSeveral ? await checkChangeMemory(valid, storage, timers, this.memory) : 0;
-    const command = await this.#encode(valid, requestId, options);
+    const command = encode(valid, requestId, options);
     const changes =
       this.#budgetsHistory && (isSeveral || valid.some(detaches))
         ? await countChanges(valid, storage, timers)
         : undefined;
     return storedBytes > 0 || changes ? { ...command, storedBytes, changes } : command;
-  }
-
-  async #encode(
-    valid: readonly Operation[],
-    requestId: Command["requestId"],
-    options: WriteOptions,
-  ): Promise<GraphCommand> {
-    const form = formOf(options);
-    const packs = mayHaveFloats(valid) && (await this.allows("packedVectors"));
-    const toBatch = async (): Promise<CreationBatch | undefined> =>
-      form === "plain" && (await this.allows("creationBatches"))
-        ? encodeCreations(valid)
-        : undefined;
-    const batch = options.omitsResults && (await toBatch());
-    if (batch) return batch;
-    try {
-      const { isReadable } = options;
-      const list =
-        (packs && encodePackedOperations(valid, form, isReadable)) ||
-        encodeValidated(valid, form, isReadable);
-      return withId(list, requestId);
-    } catch (error) {
-      // A query's first write to an empty store arrives as a list, which may not fit in a command.
-      const compact = error instanceof CommandSizeError && options.isQuery && (await toBatch());
-      if (compact) return compact;
-      throw error;
-    }
   }
 
   #submit(
@@ -379,6 +338,11 @@ class NodeService extends NodeAdminService implements Service {
     const receipt = transactions.write(operations, propose, options);
     hasTurn = false;
     return receipt;
+  }
+
+  #replicateAtFloor(command: GraphCommand, options: WriteOptions, claim: JsonValue | undefined) {
+    const replicate = () => this.#replicate(command, options, claim);
+    return this.#floor.isOpen ? replicate() : this.#floor.pass(options).then(replicate);
   }
 
   async #replicate(
@@ -537,6 +501,29 @@ function beyondTheLog(after: number, last: number): ReplicationError {
 
 function hasConflicts(storage: ServiceStorage): storage is ServiceStorage & ConflictReads {
   return storage.conflicts !== undefined;
+}
+
+function encode(
+  valid: readonly Operation[],
+  requestId: Command["requestId"],
+  options: WriteOptions,
+): GraphCommand {
+  const form = formOf(options);
+  const toBatch = () => (form === "plain" ? encodeCreations(valid) : undefined);
+  const batch = options.omitsResults && toBatch();
+  if (batch) return batch;
+  try {
+    const { isReadable } = options;
+    const list =
+      (mayHaveFloats(valid) && encodePackedOperations(valid, form, isReadable)) ||
+      encodeValidated(valid, form, isReadable);
+    return withId(list, requestId);
+  } catch (error) {
+    // A query's first write to an empty store arrives as a list, which may not fit in a command.
+    const compact = error instanceof CommandSizeError && options.isQuery && toBatch();
+    if (compact) return compact;
+    throw error;
+  }
 }
 
 function formOf({ requestId, isQuery }: WriteOptions): "plain" | "query" | "canonical" {

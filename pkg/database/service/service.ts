@@ -131,17 +131,8 @@ export interface Service extends AdminService {
   /** Starts to apply user changes from other nodes to open connections. Call once. */
   watchUsers(): void;
 
-  /** In a new cluster, has the leader choose the format level, and waits for it. */
-  settleLevel(signal?: AbortSignal, timeoutMs?: number): Promise<void>;
-  /** Whether the current format level allows the feature. */
-  allows(feature: LevelFeature): Promise<boolean>;
-  /** Like `allows`, but asks no other node, so it stays false until this one has applied the level. */
+  /** Whether this node has applied the format level of the feature. It asks no other node. */
   hasReached(feature: LevelFeature): Promise<boolean>;
-  /**
-   * In a new cluster, first settles the format level.
-   * @throws ReplicationError `INVALID` if the level predates tables
-   */
-  requireTables(signal?: AbortSignal): Promise<void>;
 
   getNode(id: string, options?: ReadOptions): Promise<ReadResult<GraphNode | undefined>>;
   getEdge(id: string, options?: ReadOptions): Promise<ReadResult<GraphEdge | undefined>>;

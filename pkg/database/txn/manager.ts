@@ -9,8 +9,8 @@ import {
   type ReplicatorClient,
 } from "../../replication/index.js";
 import { isProbeRefusal } from "../../replication/stored-texts.js";
+import { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
-import { isFeatureEnabled } from "../../storage/apply/format-level.js";
 import type { Operation, SqliteStorage } from "../../storage/index.js";
 import type { SessionClient } from "./activity.js";
 import { operationLocks } from "./coordinator/graph-footprint.js";
@@ -18,12 +18,7 @@ import { TransactionError } from "./errors.js";
 import { TXN_LIMITS } from "./limits.js";
 import { Lease } from "./locks/lease.js";
 import { toLockSet } from "./locks/lock-modes.js";
-import {
-  type LockService,
-  leaderLockService,
-  localLockService,
-  type Propose,
-} from "./locks/lock-service.js";
+import { type LockService, leaderLockService, type Propose } from "./locks/lock-service.js";
 import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
 import { Registry } from "./registry.js";
 import { Session, type SessionOptions } from "./session.js";
@@ -32,6 +27,8 @@ export interface TransactionManagerDeps extends RuntimeDeps {
   readonly replicator: Pick<ReplicatorClient, "read" | "order" | "mode" | "isLeader" | "onEvent">;
   readonly storage: Pick<SqliteStorage, "committed" | "format">;
   readonly nodeId: string;
+  /** Default: the leader's coordinator. */
+  readonly locks?: LockService | undefined;
   /** Extends the registry to the other members. */
   readonly memberCalls?: MemberCalls | undefined;
   /** The server-wide statement timeout in milliseconds; 0 or absent for none. */
@@ -55,10 +52,9 @@ export class TransactionManager {
   readonly registry: Registry;
   readonly #deps: TransactionManagerDeps;
   readonly #leader: LockService;
-  readonly #local: LockService;
+  readonly #floor: FloorGate;
   readonly #lease: Lease;
   readonly #unsubscribe: () => void;
-  #isClusterWide: boolean;
   #sessions = 0;
   #term = 0;
 
@@ -67,9 +63,8 @@ export class TransactionManager {
     const isReplicated = replicator.mode() !== "standalone";
     const id = Buffer.from(random.bytes(8)).toString("base64url");
     this.#deps = deps;
-    this.#isClusterWide = !isReplicated;
-    this.#leader = leaderLockService(replicator);
-    this.#local = localLockService(clock);
+    this.#leader = deps.locks ?? leaderLockService(replicator);
+    this.#floor = new FloorGate({ ...deps, format: () => deps.storage.format?.() });
     this.#lease = new Lease({ id, service: this.#leader, clock, timers, isReplicated });
     const slowQueryMs = deps.slowQueryMs ?? 0;
     this.registry = new Registry({ ...deps, slowQueryMs, waits: () => this.#waits() });
@@ -80,24 +75,7 @@ export class TransactionManager {
     });
   }
 
-  /**
-   * Whether locks and SERIALIZABLE hold across nodes. Below format level 4 a member may lack a
-   * coordinator, so each node has its own. Call it after a read barrier.
-   */
-  async isClusterWide(): Promise<boolean> {
-    if (this.#isClusterWide) return true;
-    const format = await this.#deps.storage.format?.();
-    this.#isClusterWide ||= format !== undefined && isFeatureEnabled("clusterLocks", format.level);
-    return this.#isClusterWide;
-  }
-
   openSession(options: SessionOptions): Session {
-    return this.#openSession(options, async () =>
-      (await this.isClusterWide()) ? this.#leader : this.#local,
-    );
-  }
-
-  #openSession(options: SessionOptions, lockService: () => Promise<LockService>): Session {
     const { nodeId, clock, timers, statementTimeoutMs = 0 } = this.#deps;
     this.#sessions += 1;
     return new Session(
@@ -109,13 +87,19 @@ export class TransactionManager {
         clock,
         timers,
         statementTimeoutMs,
-        lockService,
+        lockService: (wait) => this.#lockService(wait),
         readPosition: (level, after, read) => this.#readPosition(level, after, read),
         committed: (at) => this.#deps.storage.committed(at),
         catchUp: (index, read) => this.#catchUp(index, read),
       },
       options,
     );
+  }
+
+  /** At an old format level, members of the previous release would not take their locks there. */
+  async #lockService(wait: ReadOptions): Promise<LockService> {
+    if (!this.#floor.isOpen) await this.#floor.pass(wait);
+    return this.#leader;
   }
 
   #readPosition(level: ReadLevel, index: number, options: ReadOptions): Promise<Position> {
@@ -163,7 +147,7 @@ export class TransactionManager {
     { timeoutMs = TXN_LIMITS.writeLockWaitMs, signal, client = EMBEDDER }: QueuedWriteOptions,
   ): Promise<Receipt> {
     const cancel = () => session.cancel("user");
-    const session = this.#openSession({ ...client, onTerminate: cancel }, async () => this.#leader);
+    const session = this.openSession({ ...client, onTerminate: cancel });
     const locks = toLockSet(operationLocks(operations));
     signal?.addEventListener("abort", cancel, { once: true });
     session.startStatement(`(${operations.length} graph operations)`);
@@ -186,8 +170,7 @@ export class TransactionManager {
   }
 
   async #waits(): Promise<readonly LockWait[]> {
-    const service = this.#isClusterWide ? this.#leader : this.#local;
-    const response = await service
+    const response = await this.#leader
       .request({ op: "waits" }, TXN_LIMITS.releaseWaitMs)
       .catch(() => {});
     return response?.kind === "waits" ? response.waits : [];

@@ -35,7 +35,7 @@ export interface SessionDeps {
   readonly timers: Timers;
   /** The server-wide statement timeout in milliseconds; 0 for none. */
   readonly statementTimeoutMs: number;
-  lockService(): Promise<LockService>;
+  lockService(wait: ReadOptions): Promise<LockService>;
   /** A read barrier at this level, after which the given log index and all before it are applied. */
   readPosition(level: ReadLevel, after: number, options: ReadOptions): Promise<Position>;
   /** Makes an applied position readable. */
@@ -147,7 +147,7 @@ export class Session {
 
   async #newOwner(onLost: (() => void) | undefined): Promise<LockOwner> {
     const { lease, number, id, clock, timers } = this.#deps;
-    const service = await this.#deps.lockService();
+    const service = await this.#deps.lockService(this.#readOptions());
     const { timeoutMs } = this.#options;
     return new LockOwner({
       service,

@@ -11,32 +11,10 @@ import { threadProgram } from "../../runtime/node/threads.js";
 import type { ConflictReads } from "../../storage/index.js";
 import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind.js";
 
-const REGIONS = ["multi_region"] as const;
-
 const PROTECTIONS: readonly LevelProtection[] = [
-  { level: 2, text: "request checksums: a reused request id can return another request's result" },
-  { level: 3, modes: REGIONS, text: "schema replication: a constraint holds only in its region" },
-  { level: 4, text: "cluster-wide locks: SERIALIZABLE allows write skew" },
-  { level: 6, text: "exact numeric: SQL stores a numeric with 15 significant digits" },
   {
-    level: 8,
-    modes: ["ha_standby"],
-    text: "user guards: a salvage replay can undo a change of a user",
-  },
-  {
-    level: 8,
-    modes: REGIONS,
-    text: "merging of whole writes: concurrent statements can lose an increment or mix their values, with no conflict listed",
-  },
-  {
-    level: 9,
-    modes: REGIONS,
-    text: "consumption conflicts: two regions can consume the same entity, label or count, with no conflict listed",
-  },
-  {
-    level: 9,
-    modes: REGIONS,
-    text: "merging of regions: a partition that outlasts retention leaves them split",
+    level: 14,
+    text: "kept types: a value that HTTP writes back can lose its type, unless the request names the version that it read",
   },
 ];
 

@@ -42,6 +42,7 @@ import { withRequestId } from "../options/request-id.js";
 import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import { type ConflictEvent, isConflictEvent } from "../ports/conflict-events.js";
+import { RAISE_VERSION_ACTION } from "../ports/format-level.js";
 import type {
   ApplyOptions,
   BarrierOptions,
@@ -119,6 +120,8 @@ const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
 /** How long after a write's deadline the node may take to report that it was not sent. */
 const EXPIRY_REPORT_MS = 250;
+
+const RAISING_ACTIONS = ["finish upgrade", RAISE_VERSION_ACTION];
 
 type NodeResponse = PositionResponse | Health | JsonValue;
 
@@ -511,7 +514,7 @@ export class ReplicatorClient implements Replicator {
     const result = (await this.#request(message, waitOptions, "COMMIT_UNKNOWN")) as JsonValue;
     if (action === "give up region" || action === "readmit region") this.#consistency?.invalidate();
     // Later reads must see the new format level, whose log entry has no receipt.
-    if (action === "finish upgrade" && this.#deps.mode === "standalone") {
+    if (RAISING_ACTIONS.includes(action) && this.#deps.mode === "standalone") {
       const { appliedIndex: index, term } = await this.health();
       this.#pending.acknowledge({ index, term });
     }

@@ -87,7 +87,9 @@ export class DiskMonitor {
     const fitting = writes.filter((write) => {
       const { payload } = write;
       const needed = DISK_BYTES_PER_BYTE * payload.byteLength;
-      if (needed > spare && hasSpaceToDelete && isAbort(write)) return true;
+      // Deletes wait for both of these entries.
+      if (needed > spare && hasSpaceToDelete && (isAbort(write) || write.kind === "level"))
+        return true;
       if (needed <= spare || (hasSpaceToDelete && onlyDeletes?.(payload) === true)) {
         // DR-40: a forwarded write that is refused is retried if the response is lost.
         if (write.call === undefined && refused.length > 0) {

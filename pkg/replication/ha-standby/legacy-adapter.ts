@@ -5,8 +5,19 @@ import {
   type Term,
   toLogIndex,
 } from "../../base/index.js";
-import { type Entry, type LogStore, MessageType, type PeerMessage } from "../ports/index.js";
+import {
+  decodeLevel,
+  type Entry,
+  encodeLevel,
+  floorOf,
+  isBelowFloor,
+  type LogStore,
+  MessageType,
+  type PeerMessage,
+} from "../ports/index.js";
+import { type FormatLevelCache, isNewLog } from "../upgrade/index.js";
 import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.js";
+import { escapeKeys, unescapeKeys } from "./legacy-keys.js";
 import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
 import { HA_WIRE_LIMITS } from "./wire/index.js";
 
@@ -16,6 +27,7 @@ const EMPTY = new Uint8Array(0);
 
 export interface LegacyAdapterDeps {
   readonly log: LogStore;
+  readonly level?: FormatLevelCache | undefined;
   /** Disk id of this node's data directory. */
   readonly disk: string;
   isPrimary(): boolean;
@@ -46,9 +58,12 @@ export class LegacyAdapter {
    * NornicDB peer would apply such internal entries as commands.
    */
   plain(batch: WalBatch): WalBatch {
-    const entries = batch.entries.map((entry) =>
-      entry.kind === "command" ? entry : { ...entry, kind: "noop" as const, payload: EMPTY },
-    );
+    const entries = batch.entries.map((entry): Entry => {
+      const carried = entry.kind === "level" ? decodeLevel(entry.payload)?.command : undefined;
+      const command = entry.kind === "command" ? entry.payload : carried;
+      if (command === undefined) return { ...entry, kind: "noop", payload: EMPTY };
+      return { ...entry, kind: "command", payload: unescapeKeys(command) };
+    });
     return { ...batch, entries };
   }
 
@@ -187,11 +202,25 @@ export class LegacyAdapter {
       entries.push(toEntry(item, index, epoch));
     }
     const commit = entries.at(-1)?.index ?? log.last.index;
-    return { kind: "wal_batch", epoch, prev: log.last, entries, commit };
+    return { kind: "wal_batch", epoch, prev: log.last, entries: this.#withLevel(entries), commit };
+  }
+
+  /**
+   * HB-41: NornicDB sends no format level, and a standby cannot add an entry, so the first command
+   * carries the level, as on a standalone node.
+   */
+  #withLevel(entries: readonly Entry[]): readonly Entry[] {
+    const { level: cache, log } = this.#deps;
+    const format = cache?.current;
+    const first = entries.find(({ kind }) => kind === "command");
+    if (format === undefined || !isBelowFloor(format) || first === undefined) return entries;
+    const payload = encodeLevel(isNewLog(log) ? format.newest : floorOf(format), first.payload);
+    return entries.map((entry) => (entry === first ? { ...first, kind: "level", payload } : entry));
   }
 }
 
 function toEntry({ Command }: PayloadRecord, index: LogIndex, term: Term): Entry {
-  if (Command instanceof Uint8Array) return { index, term, kind: "command", payload: Command };
+  if (Command instanceof Uint8Array)
+    return { index, term, kind: "command", payload: escapeKeys(Command) };
   return { index, term, kind: "noop", payload: EMPTY };
 }

@@ -1,12 +1,8 @@
 import { problem } from "../health/catalogue.js";
 import { byCommand, type HealthProblem } from "../health/problem.js";
-import type { FormatInfo } from "../ports/index.js";
+import { ENCRYPTION_LEVEL, type FormatInfo, LEVEL_FLOOR } from "../ports/index.js";
 import type { HistoryConflict, HistoryHealth, Mode, PeerHealth } from "../replicator.js";
 import type { History } from "./history.js";
-import { HISTORY_LEVEL } from "./node-history.js";
-
-/** The format level from which every member obeys a recovery that has superseded it. */
-const FENCING_LEVEL = 11;
 
 export function describeConflict({
   peer,
@@ -40,7 +36,7 @@ export function conflictProblem(
   return problem("history_conflict", cause, { severity, subject, remedy });
 }
 
-/** A protection against wrong results that begins at a format level. */
+/** A protection that begins at a format level. */
 export interface LevelProtection {
   readonly level: number;
   /** Default: all. */
@@ -49,18 +45,12 @@ export interface LevelProtection {
   readonly text: string;
 }
 
-const HISTORY_PROTECTIONS: readonly LevelProtection[] = [
-  { level: HISTORY_LEVEL, text: "history check of bookmarks" },
+const PROTECTIONS: readonly LevelProtection[] = [
+  { level: LEVEL_FLOOR, text: `format level ${LEVEL_FLOOR}, at which this version writes` },
   {
-    level: HISTORY_LEVEL,
+    level: ENCRYPTION_LEVEL,
     modes: ["ha_standby", "raft", "multi_region"],
-    text: "history check of members that run an earlier release",
-  },
-  { level: HISTORY_LEVEL, modes: ["multi_region"], text: "history check between regions" },
-  {
-    level: FENCING_LEVEL,
-    modes: ["raft", "multi_region"],
-    text: "fencing of lost members that return with an earlier release",
+    text: "required encryption: with a cluster secret, a connection with a 0.9.0 process is readable",
   },
 ];
 
@@ -81,12 +71,16 @@ export function historyHealth({
   protections = [],
 }: HistoryStatus): HistoryHealth {
   const isInactive = ({ level, modes = [mode] }: LevelProtection): boolean =>
-    committed.last > 0 && format !== undefined && format.level < level && modes.includes(mode);
+    committed.last > 0 &&
+    format !== undefined &&
+    format.level < level &&
+    level <= format.newest &&
+    modes.includes(mode);
   return {
     id: committed.origin?.id ?? null,
     timeline: committed.timelines.at(-1)?.id ?? null,
     conflicts,
-    inactive: [...protections, ...HISTORY_PROTECTIONS].filter(isInactive).map(({ text }) => text),
+    inactive: [...protections, ...PROTECTIONS].filter(isInactive).map(({ text }) => text),
   };
 }
 

@@ -555,6 +555,7 @@ export class MultiRegionMode extends RaftMode {
     return {
       term: () => (this.#bootstrap.isOpen ? cluster.term() : null),
       isNew: () => level() === FIRST_FORMAT.level && !hasChanges(this.#info),
+      isCaughtUp: cluster.isCaughtUp,
       sources: () => [
         ...cluster.sources(),
         ...this.#linkedRegions().map((one) => ({ name: `region ${one}`, query: () => query(one) })),

@@ -1,4 +1,5 @@
 import { type NodeId, type Position, unreachable } from "../../base/index.js";
+import type { Clock, Logger } from "../../runtime/index.js";
 import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../diagnostics.js";
 import { diskProblems } from "../driver/disk-conditions.js";
 import { COMMON_EVENTS, info } from "../driver/events.js";
@@ -13,7 +14,7 @@ import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
-import { type FormatLevelCache, Upgrade } from "../upgrade/index.js";
+import { type FormatLevelCache, InitialLevel, Upgrade } from "../upgrade/index.js";
 import type { StandaloneInput } from "./core/inputs.js";
 import type { StandaloneState } from "./core/state.js";
 import { standaloneCore } from "./core/step.js";
@@ -21,6 +22,8 @@ import { standaloneCore } from "./core/step.js";
 export interface StandaloneDeps {
   readonly nodeId: NodeId;
   readonly log: LogStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
   /** Undefined if the state machine has no format levels. */
   readonly level?: FormatLevelCache | undefined;
 }
@@ -31,13 +34,27 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   readonly events = { ...COMMON_EVENTS, became_leader: info("[replication] Accepting writes") };
   readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
+  readonly #initialLevel: InitialLevel;
   #startedEmpty = false;
   #rejectStart: ((error: Error) => void) | undefined;
 
   constructor(deps: StandaloneDeps) {
     super();
     this.#deps = deps;
+    this.#initialLevel = new InitialLevel({
+      clock: deps.clock,
+      logger: deps.logger,
+      waitMs: 0,
+      term: () => (this.host.view().isLeader ? this.host.view().term : null),
+      // SA-11 sets the level of a new log.
+      isNew: () => false,
+      isCaughtUp: () => true,
+      sources: () => [],
+      format: () => this.current,
+      raise: (...entry) => this.#upgrade.raise(...entry),
+    });
     this.#upgrade = new Upgrade({
+      initial: this.#initialLevel,
       self: deps.nodeId,
       level: this,
       others: async () => [],
@@ -64,13 +81,16 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
     return { ...format, level, ...(commands && { commands }) };
   }
 
-  /** Raises the application's version before the first command. */
+  /** Raises the format level to the floor, and the application's version, before the first command. */
   override started(): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#rejectStart = reject;
-      // A full disk refuses the entry. The node then serves at the version in force.
+      // A full disk refuses the entries. The node then serves reads, and the first write tries again.
       const done = () => resolve();
-      this.#upgrade.raiseVersion(false, this.current?.level).then(done, done);
+      this.#initialLevel
+        .settle()
+        .then(() => this.#upgrade.raiseVersion(false, this.current?.level))
+        .then(done, done);
     });
   }
 
@@ -83,7 +103,7 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   }
 
   override propose(writes: readonly Write[]): void {
-    this.host.append(writes);
+    this.#initialLevel.pass(writes, (admitted) => this.host.append(admitted));
   }
 
   /** Serves a read at once. With one node, the applied state satisfies every consistency level. */

@@ -1,12 +1,20 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
+import type { Clock, Logger } from "../../runtime/index.js";
 import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import type { ApplicationRules, FormatInfo, LogStore } from "../ports/index.js";
+import {
+  type ApplicationRules,
+  type FormatInfo,
+  floorOf,
+  isBelowFloor,
+  type LogStore,
+} from "../ports/index.js";
 import { negotiateRules } from "./application-rules.js";
 
 const POLL_MS = 200;
 const SCAN_BYTES = 65_536;
+const RAISED =
+  "[replication] Raised the format level of the stored data; releases before 0.9.0 can no longer open it";
 
 /** A member or another region. */
 export interface FormatSource {
@@ -21,6 +29,8 @@ export interface Founding {
   term(): number | null;
   /** Whether the data has neither a client's write nor a chosen level. */
   isNew(): boolean;
+  /** Whether this leader has applied the entries of earlier terms, and so knows the level. */
+  isCaughtUp(): boolean;
   sources(): readonly FormatSource[];
   /** An upper bound on the level that is known without a query. */
   ceiling?(): number;
@@ -30,10 +40,11 @@ export interface Founding {
 
 export interface InitialLevelDeps extends Founding {
   readonly clock: Clock;
+  readonly logger: Logger;
   /** How long the first write waits for a source that does not respond. */
   readonly waitMs: number;
   format(): FormatInfo | undefined;
-  raise(level: number, rules: ApplicationRules | undefined): Promise<void>;
+  raise(level: number, rules: ApplicationRules | undefined, isSetup: boolean): Promise<void>;
 }
 
 interface Waiter {
@@ -52,6 +63,8 @@ interface Choice {
 /**
  * UP-4: any leader of a new deployment chooses its format level before the first write. A level
  * excludes older releases for good, so silent nodes are disregarded only once a write is waiting.
+ *
+ * UP-7: a leader of older data raises it to the floor before the first write, and asks nobody.
  */
 export class InitialLevel {
   readonly #deps: InitialLevelDeps;
@@ -66,6 +79,10 @@ export class InitialLevel {
   get isUndecided(): boolean {
     const format = this.#deps.format();
     return format !== undefined && format.level < format.newest && this.#deps.isNew();
+  }
+
+  get #isDue(): boolean {
+    return isBelowFloor(this.#deps.format()) || this.isUndecided;
   }
 
   /** Whether this node leads, and holds clients' writes back. */
@@ -94,15 +111,14 @@ export class InitialLevel {
   settle(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.isChoosing) this.#wait((refusal) => (refusal ? reject(refusal) : resolve()));
-      else if (this.#choice === undefined && this.isUndecided) reject(noLeader());
+      else if (this.#choice === undefined && this.#isDue) reject(noLeader());
       else resolve();
     });
   }
 
   advance(): void {
     const choice = this.#current();
-    if (choice?.phase === "querying") this.#poll(choice);
-    if (choice?.phase === "querying") this.#choose(choice);
+    if (choice?.phase === "querying" && this.#deps.isCaughtUp()) this.#decide(choice);
     if (choice?.phase !== "raised" || this.#deps.isStale?.()) return;
     choice.phase = "settled";
     this.#release();
@@ -114,7 +130,7 @@ export class InitialLevel {
     if (term === (this.#choice?.term ?? null)) return this.#choice;
     this.#choice = undefined;
     if (term !== null) {
-      const phase = this.isUndecided ? "querying" : "settled";
+      const phase = this.#isDue ? "querying" : "settled";
       const polledMs = Number.NEGATIVE_INFINITY;
       this.#choice = { term, phase, polledMs, responses: new Map(), pending: new Set() };
     }
@@ -122,15 +138,20 @@ export class InitialLevel {
     return this.#choice;
   }
 
-  #poll(choice: Choice): void {
+  #decide(choice: Choice): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs - choice.polledMs < POLL_MS) return;
-    choice.polledMs = nowMs;
-    if (!this.isUndecided) {
-      choice.phase = "raised";
-      return;
-    }
-    const { responses, pending } = choice;
+    const isPolling = nowMs - choice.polledMs >= POLL_MS;
+    if (!isPolling && this.#waiters.length === 0) return;
+    if (isPolling) choice.polledMs = nowMs;
+    const own = this.#deps.format() as FormatInfo;
+    if (this.isUndecided) {
+      if (isPolling) this.#poll(choice);
+      this.#choose(choice, own);
+    } else if (isBelowFloor(own)) this.#raiseToFloor(choice, own);
+    else choice.phase = "raised";
+  }
+
+  #poll({ responses, pending }: Choice): void {
     for (const { name, query } of this.#deps.sources()) {
       if (responses.has(name) || pending.has(name)) continue;
       pending.add(name);
@@ -143,11 +164,11 @@ export class InitialLevel {
     }
   }
 
-  #choose(choice: Choice): void {
+  #choose(choice: Choice, own: FormatInfo): void {
     const { clock, waitMs, sources, ceiling, raise } = this.#deps;
-    const own = this.#deps.format() as FormatInfo;
     const all = [own, ...choice.responses.values()];
-    const level = Math.min(ceiling?.() ?? own.newest, ...all.map(({ newest }) => newest));
+    const common = Math.min(ceiling?.() ?? own.newest, ...all.map(({ newest }) => newest));
+    const level = Math.max(common, floorOf(own));
     if (level <= own.level) {
       choice.phase = "raised";
       return;
@@ -155,10 +176,29 @@ export class InitialLevel {
     const [first] = this.#waiters;
     const isOverdue = first !== undefined && clock.monotonicMs() - first.sinceMs >= waitMs;
     if (!isOverdue && !sources().every(({ name }) => choice.responses.has(name))) return;
+    this.#await(choice, raise(level, negotiateRules({ ...own, level }, all), false));
+  }
+
+  #raiseToFloor(choice: Choice, own: FormatInfo): void {
+    const { logger, raise } = this.#deps;
+    const fields = {
+      from: own.level,
+      to: floorOf(own),
+      hint: "take a backup: nornicctl snapshot save FILE",
+    };
+    const raised = raise(fields.to, undefined, true);
+    this.#await(
+      choice,
+      raised.then(() => logger.log("warn", "format_raised", RAISED, fields)),
+    );
+  }
+
+  #await(choice: Choice, raised: Promise<void>): void {
     choice.phase = "raising";
-    raise(level, negotiateRules({ ...own, level }, all)).then(
+    raised.then(
       () => {
         choice.phase = "raised";
+        this.advance();
       },
       (refusal: ReplicationError) => {
         choice.phase = "querying";
@@ -170,6 +210,7 @@ export class InitialLevel {
 
   #wait(done: Waiter["done"]): void {
     this.#waiters.push({ sinceMs: this.#deps.clock.monotonicMs(), done });
+    this.advance();
   }
 
   #release(refusal?: ReplicationError): void {
@@ -192,6 +233,6 @@ export function isNewLog(
 }
 
 function noLeader(): ReplicationError {
-  const cause = "the new cluster has no leader that can choose its format level yet";
+  const cause = "no leader has set the format level for this version's writes yet";
   return new ReplicationError("NO_LEADER", cause, { retryAfterMs: POLL_MS });
 }

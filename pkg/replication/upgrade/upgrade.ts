@@ -8,6 +8,8 @@ import {
   encodeLevel,
   FIRST_FORMAT,
   type FormatInfo,
+  floorOf,
+  isBelowFloor,
   RAISE_VERSION_ACTION,
   toFormat,
   VERSIONS_LEVEL,
@@ -52,10 +54,13 @@ export interface UpgradeDeps {
  * it.
  */
 export const FORMAT_QUERY: AdminCommand = { action: "format", args: {} };
+const FINISH: AdminCommand = { action: "finish upgrade", args: {} };
 /** Interval between automatic attempts to raise the level, in milliseconds. */
 const RETRY_MS = 1_000;
 /** Timeout for querying the linked clusters, in milliseconds. */
 const LINKED_TIMEOUT_MS = 5_000;
+
+type ToLeader = (command: AdminCommand) => Promise<JsonValue>;
 
 interface MemberFormat {
   readonly node: string;
@@ -80,6 +85,7 @@ export class Upgrade {
   readonly #deps: UpgradeDeps;
   #lastAttemptMs = Number.NEGATIVE_INFINITY;
   #isRaising = false;
+  #finishing: Promise<void> | undefined;
   /**
    * The highest format level that a linked cluster, such as another region, is known to use. This
    * cluster raises its own level to match.
@@ -111,14 +117,14 @@ export class Upgrade {
    * UP-2: returns the function that executes an upgrade command on the node that received it. That
    * node queries the members itself, because the leader's release may be too old to know the
    * command.
-   * @param toLeader - forwards the command, if another node is the leader
+   * @param toLeader - sends a command to the leader, if that is another node
    * @param args - if `args.brief` is set, `upgrade status` reports only this node's format level
    * and does not query the members
    * @returns undefined for any other action
    */
   begin(
     action: string,
-    toLeader: (() => Promise<JsonValue>) | undefined,
+    toLeader: ToLeader | undefined,
     args: AdminCommand["args"] = {},
   ): (() => Promise<JsonValue>) | undefined {
     const format = this.#deps.level?.current;
@@ -126,8 +132,9 @@ export class Upgrade {
       return async () => ({ ...format });
     }
     if (action === "upgrade status") return async () => toStatus(await this.#queryFormats());
-    if (action === RAISE_VERSION_ACTION) return toLeader ?? (() => this.raiseVersion(true));
-    if (action === "finish upgrade") return () => this.#finish(toLeader);
+    if (action === RAISE_VERSION_ACTION)
+      return () => (toLeader ? this.#raiseAt(toLeader) : this.raiseVersion(true));
+    if (action === FINISH.action) return () => this.#finish(toLeader);
     return undefined;
   }
 
@@ -194,13 +201,29 @@ export class Upgrade {
   /**
    * UP-1: appends a log entry that raises the format level. Every node applies later entries at the
    * new level.
+   * @param isSetup - any start would repeat the entry, so it must not take a backup over
    */
-  async raise(level: number, rules?: ApplicationRules): Promise<void> {
+  async raise(level: number, rules?: ApplicationRules, isSetup = false): Promise<void> {
     const payload = encodeLevel(level, undefined, rules);
     const response = await new Promise<WriteResult>((onResult) =>
-      this.#deps.append({ kind: "level", payload, onResult }),
+      this.#deps.append({
+        kind: "level",
+        payload,
+        onResult,
+        ...(isSetup && { routing: { isSetup } }),
+      }),
     );
     if ("refused" in response) throw response.refused;
+  }
+
+  async #raiseAt(toLeader: ToLeader): Promise<null> {
+    await toLeader({ action: RAISE_VERSION_ACTION, args: {} });
+    if (!isBelowFloor(this.#deps.level?.current)) return null;
+    this.#finishing ??= finishPreviousUpgrade(toLeader).finally(() => {
+      this.#finishing = undefined;
+    });
+    await this.#finishing;
+    return null;
   }
 
   /**
@@ -213,7 +236,7 @@ export class Upgrade {
     if (members.every(({ newest }) => newest !== null && newest >= level)) await this.raise(level);
   }
 
-  async #finish(toLeader: (() => Promise<JsonValue>) | undefined): Promise<JsonValue> {
+  async #finish(toLeader: ToLeader | undefined): Promise<JsonValue> {
     if (toLeader === undefined) await this.raiseVersion(false);
     const survey = await this.#queryFormats();
     const { format, members, neighbours } = survey;
@@ -227,7 +250,7 @@ export class Upgrade {
         { hint: remedyFor(missing, neighbours) },
       );
     }
-    if (toLeader !== undefined) return toLeader();
+    if (toLeader !== undefined) return toLeader(FINISH);
     await this.raise(format.newest, negotiateRules({ ...format, level: format.newest }, members));
     return { ...toStatus(await this.#queryFormats()), raised: true };
   }
@@ -257,6 +280,22 @@ export class Upgrade {
       })),
     };
   }
+}
+
+/** UP-8: a leader of the previous release reaches the floor, its newest level, only on command. */
+async function finishPreviousUpgrade(toLeader: ToLeader): Promise<void> {
+  const format = toFormat(await toLeader(FORMAT_QUERY));
+  if (!isBelowFloor(format) || format.newest > floorOf(format)) return;
+  await toLeader(FINISH).catch((error: unknown) => {
+    if (!(error instanceof ReplicationError && error.code === "CONFLICT")) throw error;
+    throw new ReplicationError(
+      "NO_LEADER",
+      `this version writes at format level ${format.newest}, but the leader runs the previous one, and ${error.message}`,
+      {
+        hint: "start every member, or upgrade the leader; nornicctl upgrade finish on the leader raises the level",
+      },
+    );
+  });
 }
 
 interface FormatSurvey {

@@ -53,7 +53,6 @@ export class FileAdoption extends Adoption {
       isSupervised: definition.isSupervised === true,
       hasBackup: deps.hasBackup === true,
       logger,
-      level: () => machine.format().level,
       hasTables: () => this.#hasTables,
     });
   }

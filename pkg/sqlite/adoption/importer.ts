@@ -2,12 +2,12 @@ import { dirname } from "node:path";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { spaceShortage } from "../../replication/ports/disk-space.js";
+import type { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { invalid } from "../errors.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import type { SqliteMachine } from "../replica/machine.js";
 import type { Sender } from "../session/sender.js";
-import { beforeImport, IMPORT_LEVEL, type ImportBody } from "../writer/import.js";
+import { beforeImport, type ImportBody } from "../writer/import.js";
 
 /** The topic, the request and the response are a peer format. */
 const TOPIC = "sqlite import space";
@@ -16,6 +16,7 @@ const RESPONSE_MS_MAX = 5_000;
 const SPACE_FACTOR = 3.5;
 
 export interface ImporterDeps {
+  readonly floor: FloorGate;
   readonly replicator: AnyReplicator;
   readonly machine: SqliteMachine;
   readonly sender: Sender;
@@ -34,12 +35,9 @@ export class Importer {
 
   /** A member cannot skip the entries, so each one that runs must have the space. */
   async check(bytes: number): Promise<{ readonly chunkBytes: number }> {
-    const { replicator, machine } = this.#deps;
+    const { replicator, floor } = this.#deps;
+    await floor.pass();
     await replicator.read("LEADER");
-    if (machine.format().level < IMPORT_LEVEL)
-      throw invalid(
-        `nothing was imported, because that needs format level ${IMPORT_LEVEL}: upgrade every node, and run nornicctl upgrade finish`,
-      );
     const others =
       replicator.mode() === "standalone"
         ? []

@@ -47,8 +47,6 @@ export type Step = readonly [
   afterFailure?: Counters,
 ];
 
-/** The first format level at which transcripts have `SCHEMA_RELOAD`. Its first release replays that. */
-export const SCHEMA_RELOAD_LEVEL = 12;
 /** Steps that make SQLite reload a schema which the transaction has altered, and do nothing else. */
 export const SCHEMA_RELOAD = ["SAVEPOINT reload", "ROLLBACK TO reload", "RELEASE reload"];
 

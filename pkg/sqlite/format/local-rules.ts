@@ -5,9 +5,6 @@
 
 import type { Position } from "../../base/index.js";
 
-/** The first format level at which a transaction can run on the writer of its own node. */
-export const LOCAL_TRANSACTION_LEVEL = 12;
-
 interface FileState {
   readonly position: Position;
   readonly commandIndex: number;

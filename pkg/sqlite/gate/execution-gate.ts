@@ -18,9 +18,7 @@ import type { Evidence } from "../../replication/verification/core/review.js";
 import type { Cancel } from "../../runtime/index.js";
 import { packEntries, unpackEntries } from "../../state-machine/packed-entries.js";
 import { connectCalls, type Remote } from "../../threads/thread-calls.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { type GateRequest, type Grant, notLeading } from "../format/gate-protocol.js";
-import { LOCAL_TRANSACTION_LEVEL } from "../format/local-rules.js";
 import { StatementCounter } from "../statement-counter.js";
 import type { GateHandlers } from "../writer/gate-handlers.js";
 import { GATE_RULES, type GateRules } from "./core/rules.js";
@@ -142,15 +140,12 @@ export class ExecutionGate implements WriteGate {
 
   #newStep(): GateStep {
     const view = this.#host.view();
-    const level = this.#deps.level.current?.level ?? 0;
     return {
       options: this.#options,
       nowMs: this.#deps.clock.monotonicMs(),
       view,
       lastIndex: view.lastIndex ?? this.#host.log.last.index,
       appliedIndex: this.#host.appliedIndex(),
-      executesFirst: level >= EXECUTE_FIRST_LEVEL,
-      allowsLocal: level >= LOCAL_TRANSACTION_LEVEL,
       runningStatement: this.#statements?.running,
       statements: this.#statements,
       isConnected: this.#host.isConnected,

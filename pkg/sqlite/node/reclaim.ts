@@ -6,9 +6,7 @@ import { type ReclaimedSpace, StateMachineError } from "../../replication/ports/
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { fileBytes, usedBytes } from "../../state-machine/sqlite-file/file-size.js";
 import type { SqliteHandle } from "../api/types.js";
-import { invalid } from "../errors.js";
 import type { SqliteMachine } from "../replica/machine.js";
-import { STABLE_ROWIDS_LEVEL, tablesWithUnstableRowids } from "../writer/rowid-guards.js";
 
 /** The topic and the response are a peer format. */
 const TOPIC = "sqlite vacuum space";
@@ -35,7 +33,6 @@ export function serveReclaim(
     });
   replicator.memberCalls.serve(TOPIC, shortage);
   machine.reclaimSpace = async (): Promise<ReclaimedSpace> => {
-    await checkRowidsAreKept(machine, replicator);
     const others =
       replicator.mode() === "standalone"
         ? []
@@ -54,19 +51,4 @@ export function serveReclaim(
     });
     return { beforeBytes, afterBytes: await measure(fileBytes) };
   };
-}
-
-async function checkRowidsAreKept(
-  machine: SqliteMachine,
-  replicator: AnyReplicator,
-): Promise<void> {
-  const keepsRowids = (): boolean => machine.format().level >= STABLE_ROWIDS_LEVEL;
-  // This node may not have applied the upgrade, or a new table, yet.
-  if (!keepsRowids()) await replicator.read("LEADER");
-  await machine.replacing;
-  const tables = keepsRowids() ? [] : tablesWithUnstableRowids(machine.reader.connection);
-  if (tables.length === 0) return;
-  throw invalid(
-    `no space was reclaimed, because below format level ${STABLE_ROWIDS_LEVEL} that would change the rowids of ${tables.join(", ")}: create an index on each such table, or upgrade every node and run nornicctl upgrade finish`,
-  );
 }

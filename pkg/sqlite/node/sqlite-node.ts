@@ -8,6 +8,7 @@ import { problemIf } from "../../replication/health/catalogue.js";
 import type { HealthProblem } from "../../replication/health/problem.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "../../replication/options/call-options.js";
 import type { ApplyOptions, Health, ReadLevel } from "../../replication/replicator.js";
+import { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import type { Random, RuntimeDeps } from "../../runtime/index.js";
 import { BaseNode, type Fence, type ReadyOptions } from "../../state-machine/node-handle.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
@@ -45,7 +46,6 @@ import {
   SEED_BYTES,
   unpackResult,
 } from "../format/command.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import type { SqliteMachine } from "../replica/machine.js";
 import { closedError } from "../replica/thread.js";
@@ -56,7 +56,7 @@ import { LocalWriter } from "../session/local-writer.js";
 import { OuterWrites } from "../session/outer-writes.js";
 import type { Readers } from "../session/readers.js";
 import { Sender } from "../session/sender.js";
-import { checkLasting, classifyWrite, needsUpgrade } from "../sql/classify.js";
+import { checkLasting, classifyWrite } from "../sql/classify.js";
 import { checkParams, type SqlParams } from "../values.js";
 import { changeCodec } from "./changes.js";
 import { ReaderPermit, type ReadPass } from "./reader-permit.js";
@@ -78,6 +78,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   readonly path: string;
   readonly importer: Importer;
   readonly #deps: SqliteNodeDeps;
+  readonly floor: FloorGate;
   readonly #sender: Sender;
   readonly #setup: Setup;
   readonly #connectionDeps: ConnectionDeps;
@@ -98,9 +99,10 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     const header = commandHeader(deps.random.bytes(SEED_BYTES), libraryVersion());
     this.path = machine.file;
     this.#deps = deps;
+    this.floor = new FloorGate({ ...deps, format: () => machine.format() });
     this.#sender = new Sender(replicator, header);
     this.#outerWrites = new OuterWrites(deps.timers);
-    this.importer = new Importer({ ...deps, sender: this.#sender });
+    this.importer = new Importer({ ...deps, floor: this.floor, sender: this.#sender });
     this.#setup = new Setup({ ...deps, sender: this.#sender });
     this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
     this.#connectionDeps = {
@@ -116,7 +118,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
       }),
       applyingMs: () => machine.applyingMs,
       withReaders: (options, read) => this.#afterBarrier(options, () => read(machine.readers)),
-      beforeWrite: (options) => this.#afterSetup(options, () => this.#checkLevel(options)),
+      beforeWrite: (options) => this.#afterSetup(options, () => this.floor.pass(options)),
     };
     reportStateProblems(replicator, () => this.#problems());
     replicator.onEvent((event) => {
@@ -353,14 +355,6 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return read();
   }
 
-  async #checkLevel({ timeoutMs, signal }: ApplyOptions): Promise<void> {
-    const isRaised = (): boolean => this.#deps.machine.format().level >= EXECUTE_FIRST_LEVEL;
-    // This node may not have applied the upgrade yet.
-    if (!isRaised()) await this.replicator.read("LEADER", { timeoutMs, signal });
-    if (!isRaised())
-      throw needsUpgrade("a write through a connection or an interactive transaction");
-  }
-
   /** True if the read needs no round trip to the replication thread. */
   #isLocal({ level, after, maxLagEntries }: QueryOptions): boolean {
     const { readLevel, hasLagLimit, machine } = this.#deps;
@@ -377,8 +371,11 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     options: CommandOptions,
   ): Promise<WriteReceipt & { readonly result: T }> {
     const data = this.#sender.encode(body);
+    const send = (left: CommandOptions) => this.#sender.send<T>(data, left);
     return this.#outerWrites.write(options, () =>
-      this.#afterSetup(options, (left) => this.#sender.send<T>(data, left)),
+      this.#afterSetup(options, (left) =>
+        this.floor.isOpen ? send(left) : this.floor.pass(left).then(() => send(left)),
+      ),
     );
   }
 

@@ -8,7 +8,6 @@ import {
   type Execution,
   type Flag,
   SCHEMA_RELOAD,
-  SCHEMA_RELOAD_LEVEL,
   type Step,
   type Transcript,
 } from "../format/execution.js";
@@ -133,8 +132,7 @@ export class Recording {
    * query plans depend. This node and every replica then continue with the schema of the file.
    */
   #reloadSchema(): void {
-    const { inTransaction, level } = this.#executor;
-    if (!inTransaction || (this.#hasAlteredSchema && level < SCHEMA_RELOAD_LEVEL)) return;
+    if (!this.#executor.inTransaction) return;
     this.#executor.reloadSchema();
     if (this.#hasAlteredSchema) for (const sql of SCHEMA_RELOAD) this.#record(controlStep(sql));
     this.#hasAlteredSchema = false;

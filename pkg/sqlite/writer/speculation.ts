@@ -136,6 +136,7 @@ export class Speculation {
   execute(entries: readonly Entry[], transaction?: string): readonly Entry[] {
     const { metadata, connection } = this.#applier;
     this.#parts = [];
+    // SA-11: the first command of a standalone log sets the level, so it cannot run before that.
     if (metadata.level < EXECUTE_FIRST_LEVEL) return entries;
     if (transaction === undefined || transaction !== this.#transaction?.id) this.#start();
     this.#hasDeferredKeys = this.#applier.executor.schema.hasDeferredKeys;

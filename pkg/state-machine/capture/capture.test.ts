@@ -44,10 +44,10 @@ const print = (value: unknown) => inspect(value, { depth: null });
 const differenceOf = (one: unknown, other: unknown) =>
   runAtOnce(compare(one, other, () => false)).difference;
 
-function roundTrip(state: object, members: object = {}, allowsTable = true) {
+function roundTrip(state: object, members: object = {}) {
   const initials = [state];
   const definition = { initial: () => initials.pop() ?? { a: 0, b: 0 }, apply() {}, ...members };
-  const bytes = runAtOnce(ApplicationState.initial(definition).serialize(allowsTable));
+  const bytes = runAtOnce(ApplicationState.initial(definition).serialize());
   return ApplicationState.deserialize(definition, bytes).value;
 }
 
@@ -172,7 +172,6 @@ describe("the snapshot of an application's state", () => {
       while (link.next?.previous === link) link = link.next;
       expect(link.id).toBe(20_000);
     }
-    expect(() => roundTrip(head, {}, false)).toThrow("before nornicctl upgrade finish");
   });
 
   it("reads the stored form of an object table", () => {

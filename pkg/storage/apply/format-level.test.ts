@@ -6,7 +6,6 @@ import { Entries } from "../../../test/contract/entries.js";
 import { type LogIndex, NO_POSITION } from "../../base/index.js";
 import type { ApplyResult } from "../../replication/ports/index.js";
 import type { Operation } from "../graph/graph.js";
-import { inspectOperations, validateOperations } from "../graph/validate.js";
 import { createMemoryStorage } from "../memory/memory-storage.js";
 import { openSqliteStorage } from "../open-sqlite-storage.js";
 import { openConnection } from "../sqlite/connection.js";
@@ -168,12 +167,4 @@ it("ST-61 a file records its format level, and an unsupported level is refused",
   await expect(openSqlite()).rejects.toThrow(
     `the state has format ${LEVEL_NEWEST + 1}, this program reads 1 to ${LEVEL_NEWEST}`,
   );
-});
-
-it("ST-60 inspectOperations reports the format level that operations require", () => {
-  expect(inspectOperations([{ op: "put_node", id: "a" }]).level).toBe(1);
-  expect(inspectOperations([tagged]).level).toBe(2);
-  expect(inspectOperations([{ op: "touch_edge", id: "a" }]).level).toBe(2);
-  expect(() => validateOperations([tagged])).toThrow("keys with $ in front are reserved");
-  expect(validateOperations([tagged], 2)).toEqual([tagged]);
 });

@@ -44,8 +44,6 @@ export const FEATURE_LEVELS = {
    * label `P` wrongly also applies to a label such as `a"P`.
    */
   wholeLabels: 3,
-  /** Every member runs a transaction coordinator when it leads, and takes its locks at the leader. */
-  clusterLocks: 4,
   /** Concurrent read-modify-writes of a property in two regions conflict, even with equal results. */
   guardedWrites: 4,
   /**
@@ -59,11 +57,6 @@ export const FEATURE_LEVELS = {
   exactNumerics: 6,
   /** Commands hold lists of floats in binary, and the store adds a checksum to such records. */
   packedVectors: 6,
-  /**
-   * SQL definitions that older releases would misread: stored sequences, and indexes with
-   * expressions, a unique predicate or NULLS NOT DISTINCT.
-   */
-  extendedDdl: 6,
   /** Commands that change users, and the replication of users between regions. */
   users: 7,
   /** Logs, snapshots, peer messages and backups identify the history that they belong to. */
@@ -72,8 +65,6 @@ export const FEATURE_LEVELS = {
   userGuards: 8,
   /** The first drop of a user leaves a record. */
   droppedUsers: 8,
-  /** A user's verifier may have a second pair of keys, for the password without SASLprep. */
-  rawPasswords: 8,
   /** Regions replicate what a command wrote instead of the difference that it made. */
   writeIntents: 8,
   /** A command that only creates entities may have a compact form, without results. */
@@ -82,12 +73,8 @@ export const FEATURE_LEVELS = {
   consumption: 9,
   /** A region merges the state of another that no longer retains the changes which it lacks. */
   stateMerge: 9,
-  /** A replica may replace an old, long result with the record that its command was applied. */
-  expiringResults: 9,
   /** A command is bounded by its size, and may have more than `STORAGE_LIMITS.operationsMax` operations. */
   largeCommands: 11,
-  /** The claim of a commit may have `locks.packed`, which an earlier leader would ignore. */
-  packedLocks: 11,
   /** In a command marked `readable`, a value that is written back unchanged keeps its type. */
   keptTypes: 14,
 } as const;
@@ -97,7 +84,7 @@ export type LevelFeature = keyof typeof FEATURE_LEVELS;
 /** The format level of stores written by the first release, which did not record a level. */
 export const LEVEL_FIRST = 1;
 
-export { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
+export { LEVEL_FLOOR, LEVEL_NEWEST } from "../../replication/ports/format-level.js";
 
 export function isFeatureEnabled(feature: LevelFeature, level: number): boolean {
   return level >= FEATURE_LEVELS[feature];

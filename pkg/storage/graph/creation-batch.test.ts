@@ -6,12 +6,13 @@ import { closeAll, exchange, pair } from "../../../test/support/crdt.js";
 import { createMemoryStorage, openSqliteStorage } from "../../api/storage.js";
 import { NO_POSITION } from "../../base/index.js";
 import { decodeEnvelope } from "../../replication/command-envelope.js";
+import { LEVEL_NEWEST } from "../apply/format-level.js";
 import { VERSION_GUARDS } from "../apply/version-guards.js";
 import { decodeCommand, encodeOperations } from "./commands.js";
 import { CREATION_BATCH_MIN, encodeCreations, readCreationRows } from "./creation-batch.js";
 import { ABSENT } from "./creations.js";
 import type { Operation } from "./graph.js";
-import { inspectOperations } from "./validate.js";
+import { validateOperations } from "./validate.js";
 
 const node = (id: string, properties = {}, labels: string[] = []): Operation => ({
   op: "put_node",
@@ -157,7 +158,7 @@ it("validates a creation like the same put with another precondition", () => {
   ];
   const verdict = (operation: object) => {
     try {
-      return inspectOperations([operation]).level;
+      return validateOperations([operation], LEVEL_NEWEST).length;
     } catch (error) {
       return String(error);
     }

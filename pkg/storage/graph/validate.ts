@@ -1,13 +1,7 @@
 import { isSafeCount } from "../../base/ids.js";
 import type { JsonValue } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import {
-  FEATURE_LEVELS,
-  isFeatureEnabled,
-  LEVEL_FIRST,
-  LEVEL_NEWEST,
-  type LevelFeature,
-} from "../apply/format-level.js";
+import { isFeatureEnabled, LEVEL_FIRST, type LevelFeature } from "../apply/format-level.js";
 import { isSearchIndexType } from "../index/index-config.js";
 import { DEFINITION_TYPES, extensionProblem, SEARCH_FIELDS } from "../index/schema-definition.js";
 import { operationsMaxAt, STORAGE_LIMITS } from "../limits.js";
@@ -28,8 +22,6 @@ interface Budget {
   chars: number;
   /** The format level against which the command is validated. */
   readonly level: number;
-  /** The lowest format level that permits everything validated so far. */
-  needs: number;
 }
 
 /** The operations that lower format levels reject. */
@@ -51,21 +43,7 @@ const DIRECTIONS = ["out", "in", "both"];
  * @throws ReplicationError `INVALID` | `TOO_LARGE` naming the field, such as `ops[3].properties.x`
  */
 export function validateOperations(input: unknown, level: number = LEVEL_FIRST): Operation[] {
-  return checkOperations(input, { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level });
-}
-
-/**
- * Like `validateOperations` at the newest format level.
- * @returns the operations, and the lowest level at which they can be applied
- */
-export function inspectOperations(input: unknown): {
-  readonly operations: Operation[];
-  readonly level: number;
-} {
-  const chars = STORAGE_LIMITS.commandBytesMax;
-  const budget = { chars, level: LEVEL_NEWEST, needs: LEVEL_FIRST };
-  const operations = checkOperations(input, budget);
-  return { operations, level: budget.needs };
+  return checkOperations(input, { chars: STORAGE_LIMITS.commandBytesMax, level });
 }
 
 /**
@@ -78,7 +56,7 @@ export function areValidCreations(
   level: number,
   hasValidIds = false,
 ): boolean {
-  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level };
+  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level };
   const path: string[] = [];
   let count = 0;
   try {
@@ -107,7 +85,7 @@ const UNNAMED: At = (field) => field;
 
 /** @returns the characters that the names count toward the size of the command, for each entity */
 function checkShape({ labels, type, keys }: CreationShape, level: number): number {
-  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level, needs: level };
+  const budget: Budget = { chars: STORAGE_LIMITS.commandBytesMax, level };
   if (type === undefined) checkLabels(labels, UNNAMED, budget);
   else checkName(type, UNNAMED, "type", budget);
   if (new Set(keys).size < keys.length) throw invalid("keys", "must be distinct");
@@ -115,12 +93,8 @@ function checkShape({ labels, type, keys }: CreationShape, level: number): numbe
   return STORAGE_LIMITS.commandBytesMax - budget.chars;
 }
 
-/** Records the use of a feature. On false, the caller must reject the command. */
-function allows(budget: Budget, feature: LevelFeature): boolean {
-  if (!isFeatureEnabled(feature, budget.level)) return false;
-  budget.needs = Math.max(budget.needs, FEATURE_LEVELS[feature]);
-  return true;
-}
+const allows = ({ level }: Budget, feature: LevelFeature): boolean =>
+  isFeatureEnabled(feature, level);
 
 function checkOperations(input: unknown, budget: Budget): Operation[] {
   if (!Array.isArray(input)) throw invalid("ops", "must be a list of operations");

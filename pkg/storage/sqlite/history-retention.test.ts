@@ -67,29 +67,26 @@ it("ST-120 retains a change above the bound until newer ones fill the bound", as
   expect((await store.storage.changes(toLogIndex(1), 100))[0]?.index).toBe(2);
 });
 
-it.each([8, 9])(
-  "ST-120 a long result expires only at level 9, and its id never: %i",
-  async (level) => {
-    const store = await open(level, { changeHistoryBytes: 1 });
-    const batch: Operation[] = [..."bcdefgh"].map((id) => ({ op: "put_node", id }));
-    const cypher: Operation[] = [...batch, { op: "note", text: '{"asked":1}' }];
-    const short = await store.apply(put(1), "short");
-    await store.apply(batch, "batch");
-    await store.apply(cypher, "cypher");
-    await store.apply([{ op: "delete_node", id: "b" }]);
-    const note: Operation = { op: "note", text: "x".repeat(64_000) };
-    for (let count = 0; count < 270; count += 1) await store.apply([note, note]);
-    const { shards } = await store.storage.digest();
-    expect(await store.apply(put(1), "short")).toMatchObject({ value: Object(short).value });
-    expect(Object(await store.apply(cypher, "cypher")).value.at(-1)).toMatchObject(cypher.at(-1)!);
-    expect(await store.apply(batch, "batch")).toMatchObject(
-      level === 9
-        ? { code: "COMMIT_UNKNOWN", applied: true, replayed: false }
-        : { ok: true, replayed: true },
-    );
-    expect((await store.storage.digest()).shards).toEqual(shards);
-  },
-);
+it("ST-120 a long result expires, but its id never", async () => {
+  const store = await open(9, { changeHistoryBytes: 1 });
+  const batch: Operation[] = [..."bcdefgh"].map((id) => ({ op: "put_node", id }));
+  const cypher: Operation[] = [...batch, { op: "note", text: '{"asked":1}' }];
+  const short = await store.apply(put(1), "short");
+  await store.apply(batch, "batch");
+  await store.apply(cypher, "cypher");
+  await store.apply([{ op: "delete_node", id: "b" }]);
+  const note: Operation = { op: "note", text: "x".repeat(64_000) };
+  for (let count = 0; count < 270; count += 1) await store.apply([note, note]);
+  const { shards } = await store.storage.digest();
+  expect(await store.apply(put(1), "short")).toMatchObject({ value: Object(short).value });
+  expect(Object(await store.apply(cypher, "cypher")).value.at(-1)).toMatchObject(cypher.at(-1)!);
+  expect(await store.apply(batch, "batch")).toMatchObject({
+    code: "COMMIT_UNKNOWN",
+    applied: true,
+    replayed: false,
+  });
+  expect((await store.storage.digest()).shards).toEqual(shards);
+});
 
 it("reclaimSpace applies a lowered bound at once, and shrinks the file", async () => {
   const store = await open(9, {});

@@ -119,7 +119,7 @@ export class HistoryRetention {
    * @param committed - later rows are left alone, because no consumer has seen them yet
    * @returns whether a row was trimmed
    */
-  trim(committed: number, mayDropResults: boolean): boolean {
+  trim(committed: number): boolean {
     if (this.#fileBytes() <= this.#bytesMax) return false;
     const rows = this.#rows;
     let count = 0;
@@ -127,7 +127,7 @@ export class HistoryRetention {
       rows.rewrite(index, (row) => ({ ...row, effects: "[]" }));
       count += 1;
     }
-    for (const index of mayDropResults ? this.#results.evict(committed, rows.lastRow) : []) {
+    for (const index of this.#results.evict(committed, rows.lastRow)) {
       rows.rewrite(index, withoutLongResults);
       count += 1;
     }

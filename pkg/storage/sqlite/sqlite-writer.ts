@@ -18,7 +18,6 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
-import { isFeatureEnabled } from "../apply/format-level.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
 import type { Slices } from "../apply/slices.js";
 import {
@@ -647,8 +646,7 @@ export class SqliteWriter<Rules extends StateRules> {
 
   #trimHistory(): boolean {
     this.#engine.flushRow();
-    const mayDropResults = isFeatureEnabled("expiringResults", this.rules.level ?? 0);
-    const hasTrimmed = this.#retention.trim(this.#committed.index, mayDropResults);
+    const hasTrimmed = this.#retention.trim(this.#committed.index);
     if (hasTrimmed) this.#engine.discardChanges(this.#retention.changesFrom);
     return hasTrimmed;
   }

@@ -12,12 +12,5 @@ export const DEFINED_KIND: StateKind = {
   runsUserCode: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
-  protections: [
-    {
-      level: 9,
-      text: "list of commands: members of different releases can disagree on a new command",
-    },
-    { level: 10, text: "aborted commands: an exception in a command stops every node" },
-  ],
   offline: () => import("./defined-offline.js"),
 };

@@ -16,17 +16,6 @@ export const SQLITE_KIND: StateKind = {
   replayLevel: 9,
   canBePreloaded: false,
   hasIncrementalDigest: false,
-  protections: [
-    { level: 9, text: "execution before logging: one failing write can stop every node" },
-    {
-      level: 12,
-      text: "equal query plans: after DDL and a failed statement in one transaction, replicas can differ",
-    },
-    {
-      level: 13,
-      text: "cleanup of temporary objects: after a temporary AUTOINCREMENT table, a write to sqlite_sequence changes no row",
-    },
-  ],
   servesHrana: true,
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),

@@ -1,5 +1,5 @@
 import Sqlite from "better-sqlite3";
-import { expect, it, onTestFinished } from "vitest";
+import { it, onTestFinished } from "vitest";
 import { openSqlFixture } from "../../support/sql/sql-fixture.js";
 import { expectFixture } from "./fixture.js";
 
@@ -37,17 +37,4 @@ it("SQL sequences and computed index keys of format level 6 keep their bytes", a
     ].join(";"),
   );
   expectFixture("sql-definitions", storedRows(sql.path));
-});
-
-it("below format level 6, nothing is stored that a released version would misread", async () => {
-  const sql = await openSqlFixture([], undefined, 5);
-  onTestFinished(() => sql.close());
-  sql.run(`${TABLE}; ALTER TABLE t RENAME id TO key`);
-  for (const statement of LEVEL_6.map((one) =>
-    one.replace("t_id_seq", "t_key_seq").replace(", id)", ")"),
-  ))
-    expect(() => sql.run(statement), statement).toThrow("need format level 6");
-  const [definition, ...others] = Object.values(storedRows(sql.path));
-  expect(others).toEqual([]);
-  expect(definition).toContain(String.raw`\"onDelete\":\"none\"`);
 });

@@ -123,7 +123,8 @@ it("the record of the first drop keeps its bytes at format level 8", async () =>
 });
 
 it("a verifier with the keys of the raw password keeps its bytes", async () => {
-  const verifierAt = (level: number) =>
-    createVerifier("cats😀and❤️dogs", seededRandom("salt"), async () => level >= 8);
-  expectFixture("raw-password", { "level 7": await verifierAt(7), "level 8": await verifierAt(8) });
+  const verifier = await createVerifier("cats😀and❤️dogs", seededRandom("salt"));
+  // Below level 8, only the first pair of keys was stored.
+  const earlier = verifier.slice(0, verifier.lastIndexOf("$"));
+  expectFixture("raw-password", { "level 7": earlier, "level 8": verifier });
 });

@@ -28,8 +28,9 @@ function tagged(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, tagged(item)]));
 }
 
-/** The fixtures record JSON and `numeric` by value, and every other SQL type in text format. */
+/** The fixtures record JSON, `numeric` and `char` by value, and every other SQL type in text format. */
 const SQL_PARSERS: Readonly<Record<number, (text: string) => unknown>> = {
+  [pg.types.builtins.BPCHAR]: (text) => text.trimEnd(),
   [pg.types.builtins.JSON]: JSON.parse,
   [pg.types.builtins.JSONB]: JSON.parse,
   [pg.types.builtins.NUMERIC]: (text) => (text.includes(".") ? text.replace(/\.?0*$/, "") : text),

@@ -29,8 +29,8 @@ afterEach(async () => {
 });
 
 /** A WAL entry in the NornicDB peer's format. */
-function entry(position: number, id: string) {
-  const node = JSON.stringify({ id, labels: ["N"], properties: { at: position } });
+function entry(position: number, id: string, properties: object = { at: position }) {
+  const node = JSON.stringify({ id, labels: ["N"], properties });
   return {
     Position: position,
     Timestamp: 0,
@@ -95,6 +95,25 @@ describe("a NornicDB node that speaks only codes 5 to 12, without correlation id
     const fence = { Reason: "standby_promotion", RequestID: "fence-1767193757123456789" };
     expect(await peer.request(9, fence)).toEqual({ Fenced: true });
     expect(await pair.health("b")).toMatchObject({ role: "standby", in_sync: false });
+  });
+
+  it("HB-41 as primary, has every property stored that a standalone node would store", async () => {
+    await pair.start("b", "standby");
+    await peer.dial(pair.port("b"));
+    await peer.heartbeat(0);
+    const all = [{ $ref: "x", m: [{ $date: "y" }] }, { a: 1e20 }, { m: { constructor: 1 } }];
+    await peer.request(
+      5,
+      all.map((properties, at) => entry(at + 1, `n${at}`, properties)),
+    );
+    await peer.heartbeat(3);
+    await until("the last one is there", () => has("n2"));
+    const { url } = pair.node("b");
+    for (const [at, properties] of all.entries()) {
+      const { body } = await httpRequest(`${url}/nodes/n${at}?consistency=ONE`);
+      expect(body.properties).toEqual(properties);
+    }
+    expect((await pair.health("b")).history.inactive).toEqual([]);
   });
 
   it("HB-40 cannot fence the primary, because its fence request could be a replay (FC-089)", async () => {

@@ -93,8 +93,7 @@ describe("with small limits", () => {
   });
 
   it("BK-2 BK-14 a segment that a deposed leader merged across a fork counts up to the fork", async () => {
-    const load = new SteadyLoad({ snapshotIntervalMs: 20_000 });
-    load.mayMerge = false;
+    const load = new SteadyLoad({ snapshotIntervalMs: 20_000, appendOnly: true });
     await running(3_000, await running(3_000, load));
     const repository = load.reader();
     const parent = (await repository.catalog()).timelines[0]!;
@@ -105,15 +104,13 @@ describe("with small limits", () => {
     const content = { metadata: { digest: "lost" }, body: [packEntries(entries)] };
     await repository.write(segmentName(parent, range), content);
     for (const { name } of parent.segments) load.bucket.objects.delete(name);
-    load.mayMerge = true;
+    load.schedule.appendOnly = false;
     expect(await firstOf(await running(30_000, load))).toBe(0);
   });
 
-  it("BK-5 BK-14 merges wait for the format level, and keep the retention window", async () => {
+  it("BK-5 BK-14 merges keep the retention window", async () => {
     const load = new SteadyLoad({ snapshotIntervalMs: 20_000, retentionMs: MINUTE_MS });
-    load.mayMerge = false;
-    expect(namesOf(await running(50_100, load), "log")).toHaveLength(100);
-    load.mayMerge = true;
+    await running(50_100, load);
     await load.time.advance(2 * MINUTE_MS);
     const [first, last] = await load.verify();
     expect([first > 0, last - first >= 300, load.bucket.objects.size < 50]).toEqual([

@@ -51,17 +51,17 @@ export class SteadyLoad {
   lagMsMax = 0;
   objectsMax = 0;
   progress: ArchiveProgress | undefined;
-  mayMerge = true;
   /** Runs before each request takes effect, and may throw. */
   onRequest: (request: string) => void = () => {};
-  readonly #schedule: ArchiveSchedule;
+  /** The archivers read it at each round, so a test may change it. */
+  readonly schedule: { -readonly [Key in keyof ArchiveSchedule]: ArchiveSchedule[Key] };
   readonly #random = seededRandom("steady load");
   readonly #startMs = this.time.wallMs();
   readonly #terms: Timeline[] = [];
   #uploaded = 0;
 
   constructor(schedule: Partial<ArchiveSchedule> = {}) {
-    this.#schedule = { ...DEFAULTS, ...schedule };
+    this.schedule = { ...DEFAULTS, ...schedule };
   }
 
   #applied(): number {
@@ -96,7 +96,7 @@ export class SteadyLoad {
       source: this.#source(term),
       repository: new Repository(store, undefined, this.#random),
       origin: { clusterId: "nornicdb", nodeId: "a", model: "graph" },
-      schedule: this.#schedule,
+      schedule: this.schedule,
       modifiedAt: -1,
       restoredFrom: undefined,
       clock: time,
@@ -128,7 +128,6 @@ export class SteadyLoad {
         emptyAtMs: term === 1 ? this.#startMs : undefined,
         firstIndex: Math.max(1, this.#applied() - 10_000),
         appliedIndex: this.#applied(),
-        mayMerge: this.mayMerge,
       }),
       history: () => ({
         origin: { id: "f".repeat(16), first: 1, isFinal: true },

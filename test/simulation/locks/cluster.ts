@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isBelowFloor } from "../../../pkg/replication/ports/format-level.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
 import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
@@ -56,8 +57,12 @@ export class LockCluster {
     const all = async () => {
       await this.#witness?.start();
       for (const machine of this.machines) machine.boot();
-      for (const machine of this.machines)
-        while (!(await running(machine)?.transactions.isClusterWide())) await this.wait(100);
+      const isReady = async (machine: Machine): Promise<boolean> => {
+        const format = await running(machine)?.storage.format?.();
+        // A new standalone log gets its level with the first write.
+        return format !== undefined && (this.machines.length === 1 || !isBelowFloor(format));
+      };
+      for (const machine of this.machines) while (!(await isReady(machine))) await this.wait(100);
       await scenario();
     };
     try {

@@ -22,6 +22,7 @@ import {
   type SimNetwork,
   type VirtualTime,
 } from "../../support/index.js";
+import { localLockService } from "../../support/local-locks.js";
 import { SimNode } from "../../support/sim-node.js";
 import { hasLocalLocks, type PlantedBug, withPlantedBug } from "./planted-bugs.js";
 
@@ -153,8 +154,8 @@ export class Machine {
     });
     const readLevel = config.cluster.readConsistency;
     const parts = { ...context, replicator, storage, metrics: noMetrics };
-    const transactions = new TransactionManager({ ...parts, nodeId: this.name });
-    if (hasLocalLocks(bug)) transactions.isClusterWide = async () => false;
+    const locks = hasLocalLocks(bug) ? localLockService(parts.clock) : undefined;
+    const transactions = new TransactionManager({ ...parts, nodeId: this.name, locks });
     const service: Service = createService({
       ...parts,
       transactions,

@@ -13,7 +13,7 @@ export const PLANTED_BUGS = [
   "cached results dropped",
   "request ids dropped",
 ] as const;
-/** `local locks` is no bug: it is how a cluster runs below format level 4. */
+/** `local locks` is no bug: version checks must suffice against writers that take no locks. */
 export type PlantedBug = (typeof PLANTED_BUGS)[number] | "local locks";
 
 /** Cluster-wide locks would hide a broken version check, so those bugs run with node-local locks. */
@@ -21,7 +21,7 @@ export function hasLocalLocks(bug: PlantedBug | undefined): boolean {
   return bug !== undefined && bug !== "cached results dropped" && bug !== "request ids dropped";
 }
 
-type Writer = Pick<Service, "write" | "allows" | "beginUsers">;
+type Writer = Pick<Service, "write" | "beginUsers">;
 
 export function withPlantedBug(
   service: Service,
@@ -30,7 +30,6 @@ export function withPlantedBug(
 ): Writer {
   if (bug === undefined || bug === "local locks") return service;
   return {
-    allows: (feature) => service.allows(feature),
     beginUsers: (actor, options) => service.beginUsers(actor, options),
     write: async (operations, options) => {
       const given = operations as readonly Operation[];

@@ -34,7 +34,7 @@ describe("concurrent transactions under crashes and partitions", () => {
     },
   );
 
-  it.each(MODES)("%s: version checks alone suffice, as below format level 4", async (mode) => {
+  it.each(MODES)("%s: version checks alone suffice", async (mode) => {
     expect((await runSeed(mode, FIRST, "local locks")).problems).toEqual([]);
   });
 

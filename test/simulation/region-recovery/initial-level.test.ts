@@ -39,17 +39,20 @@ test("UP-4 a silent member of another region does not lower the level", async ()
   expect(await levelOf(leader)).toBe(LEVEL_NEWEST);
 });
 
-test.each([1, 8])("UP-4 a new region does not finish an upgrade from level %i", async (level) => {
-  await using lab = new Deployment([EU, US], 1, { eu: { newestLevel: level }, us: CURRENT });
-  await lab.start([lab.eu]);
-  await writeNodes(lab.eu, "a", 1);
-  await lab.eu.restart(CURRENT);
-  await lab.start([lab.us]);
-  await writeNodes(lab.us, "b", 1);
-  expect(await lab.converged()).toEqual(["a0", "b0"]);
-  await lab.time.advance(3_000);
-  expect(await levelsOf(lab)).toEqual([level, level]);
-});
+test.each([1, LEVEL_FLOOR])(
+  "UP-4 a new region does not finish an upgrade from level %i",
+  async (level) => {
+    await using lab = new Deployment([EU, US], 1, { eu: { newestLevel: level }, us: CURRENT });
+    await lab.start([lab.eu]);
+    await writeNodes(lab.eu, "a", 1);
+    await lab.eu.restart(CURRENT);
+    await lab.start([lab.us]);
+    await writeNodes(lab.us, "b", 1);
+    expect(await lab.converged()).toEqual(["a0", "b0"]);
+    await lab.time.advance(3_000);
+    expect(await levelsOf(lab)).toEqual([LEVEL_FLOOR, LEVEL_FLOOR]);
+  },
+);
 
 test("UP-5 a region that chose its level alone does not split an older deployment", async () => {
   const older = { newestLevel: LEVEL_FLOOR };

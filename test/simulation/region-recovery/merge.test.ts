@@ -168,8 +168,6 @@ test.each([1, 8])(
     const ids = await diverge(lab, 6);
     partition(lab, false);
     await restartAll(lab, { ...NEWEST, keptChangesMax: 3 });
-    await expect(lab.us.order("readmit region", { region: EU })).rejects.toThrow(/level 9/);
-    await lab.us.order("finish upgrade");
     await lab.us.order("readmit region", { region: EU });
     await expectMerged(lab, ids);
   },
@@ -182,10 +180,6 @@ test.each([8, LEVEL_NEWEST])(
     await restartAll(lab, { newestLevel, remotes: [] });
     const ids = await diverge(lab, 2);
     await restartAll(lab, NEWEST);
-    if (newestLevel === 8) {
-      expect((await lab.run(lab.eu.regionHealth(US)))?.reason).toContain("upgrade finish");
-      await lab.eu.order("finish upgrade");
-    }
     await expectMerged(lab, ids);
   },
 );
@@ -212,7 +206,6 @@ test.each([
     await stale.write([{ op: "patch_node", id: "updated", properties: { fresh: 2 } }, put("new")]);
     await stale.write([{ op: "put_edge", id: "e", from: "kept", to: "linked", type: "T" }]);
     await restartAll(lab, { ...settings, ...NEWEST });
-    if (newestLevel === 8) await collector.order("finish upgrade");
     const returned = strategy === "first_write_wins" ? [] : ["updated"];
     expect(await lab.converged()).toEqual(["kept", "new", ...returned]);
     const conflicts = conflictsIn(collector);

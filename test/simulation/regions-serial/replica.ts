@@ -6,7 +6,7 @@ import {
   type QueryContext,
   WriteSet,
 } from "../../../pkg/database/cypher/index.js";
-import { derivedIds, mergeIdentityOf } from "../../../pkg/database/session/cypher/entity-ids.js";
+import { derivedIds } from "../../../pkg/database/session/cypher/entity-ids.js";
 import type { WriteMode } from "../../../pkg/database/session/cypher/protocol.js";
 import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
 import { isFeatureEnabled } from "../../../pkg/storage/apply/format-level.js";
@@ -119,23 +119,18 @@ export class Replica<Rules extends StateRules = StateRules> {
     bug: PlantedBug,
   ): readonly Operation[] {
     const isMultiRegion = this.#isMultiRegion;
-    const recordsIntents =
-      isMultiRegion && isFeatureEnabled("writeIntents", this.store.rules.level ?? 0);
-    const mode: WriteMode = { hasClusterLocks: true, isMultiRegion, recordsIntents };
+    const mode: WriteMode = { isMultiRegion };
     return this.read((source) => {
       const writeSet = new WriteSet(source, { tracking: false });
       const skipped = new Set<string>();
       const execution = engine.prepare(cypher).start({
-        recordsDependencies:
-          isMultiRegion && isFeatureEnabled("consumption", this.store.rules.level ?? 0),
         writeSet,
         parameters: fromStoredMap(parameters),
         clock: { statement: 0n, transaction: 0n },
         random: () => 0,
         newId: () => String(++lastId),
-        mergedId: derivedIds(mode, () => source, skipped),
-        mergeIdentity: mergeIdentityOf(mode),
-        recordsIntents,
+        mergedId: isMultiRegion ? derivedIds(() => source, skipped) : undefined,
+        recordsIntents: isMultiRegion,
         ...bug.context,
       });
       try {
@@ -144,7 +139,17 @@ export class Replica<Rules extends StateRules = StateRules> {
         if (error instanceof CypherError) return [];
         throw error;
       }
-      return toOperations(writeSet, skipped, mode);
+      const operations = toOperations(writeSet, skipped, mode);
+      const hasClaims = isFeatureEnabled("consumption", this.store.rules.level ?? 0);
+      return hasClaims ? operations : operations.map(withoutClaims);
     });
   }
+}
+
+/** The operation as a release without format level 9 logged it. */
+function withoutClaims(operation: Operation): Operation {
+  if (!("intent" in operation)) return operation;
+  const { intent: { tested: _tested, joint: _joint, ...intent } = {}, ...plain } = operation;
+  const isKept = Object.keys(intent).length > 0 || operation.op.startsWith("put");
+  return (isKept ? { ...plain, intent } : plain) as Operation;
 }

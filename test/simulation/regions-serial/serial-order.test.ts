@@ -28,7 +28,7 @@ function without(field: keyof WriteIntent, where = (_: Operation): boolean => tr
 }
 
 const BUGS: Readonly<Record<string, PlantedBug>> = {
-  "MERGE derives an id from the new entity alone": { context: { mergeIdentity: "entity" } },
+  "MERGE derives no id": { context: { mergedId: undefined } },
   "a new entity has no increments": without("increments", ({ op }) => op.startsWith("put")),
   "an increment by a float is an assignment": without("increments", (one) =>
     JSON.stringify(one).includes("$float"),

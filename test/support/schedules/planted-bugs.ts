@@ -41,8 +41,13 @@ export const BUGS: readonly Bug[] = [
     edits: [
       [
         "pkg/database/txn/manager.ts",
-        "(await this.isClusterWide()) ? this.#leader : this.#local",
-        "this.#local",
+        "deps.locks ?? leaderLockService(replicator)",
+        "localLockService(clock)",
+      ],
+      [
+        "pkg/database/txn/manager.ts",
+        'import { Registry } from "./registry.js";',
+        'import { Registry } from "./registry.js"; import { localLockService } from "../../../test/support/local-locks.js";',
       ],
     ],
   },

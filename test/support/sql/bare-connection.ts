@@ -59,11 +59,7 @@ function sqlOf(
   fixture: SqlFixture,
   waits: Set<() => void>,
   calls: string[],
-  {
-    isLeader,
-    hasTables,
-    requireTables,
-  }: { readonly isLeader: boolean } & Pick<SqlSessionDeps, "hasTables" | "requireTables">,
+  { isLeader, hasTables }: { readonly isLeader: boolean } & Pick<SqlSessionDeps, "hasTables">,
 ): Sql {
   const run = (method: string, args: readonly unknown[]) =>
     (fixture.host[method as keyof SqlHost] as (...given: readonly unknown[]) => unknown)(...args);
@@ -77,7 +73,6 @@ function sqlOf(
     tell: (method: string, ...args: readonly unknown[]) => void run(method, args),
   } as unknown as SqlPlace;
   const deps: SqlSessionDeps = {
-    requireTables,
     threads: { pick: () => worker },
     inline: fixture.inline,
     transactions: fixture.transactions,
@@ -117,7 +112,7 @@ export function openBareConnection(
   fixture: SqlFixture,
   limits: Partial<PostgresLimits> = {},
   policy: AuthenticationPolicy = { kind: "none" },
-  { isLeader = true, hasTables = true, processId = 1, requireTables = async () => {} } = {},
+  { isLeader = true, hasTables = true, processId = 1 } = {},
 ) {
   const received: DecodedMessage[] = [];
   const loggedErrors: unknown[] = [];
@@ -135,7 +130,7 @@ export function openBareConnection(
   const waits = new Set<() => void>();
   const workerCalls: string[] = [];
   const connection = new PostgresConnection(stream, {
-    sql: sqlOf(fixture, waits, workerCalls, { isLeader, hasTables, requireTables }),
+    sql: sqlOf(fixture, waits, workerCalls, { isLeader, hasTables }),
     authenticator: new Authenticator(policy, clock),
     isReplica: async () => !isLeader,
     isLeader: () => isLeader,

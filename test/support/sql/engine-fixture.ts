@@ -156,8 +156,7 @@ export class EngineFixture {
       if (prepared === undefined) {
         const { context } = parameterTypes({ text: this.#context, types: [] });
         const ddl = { relations: this.catalog(), schemas: [], context, newKeyspace: newName };
-        const level = { hasExtendedDdl: true, requireExtendedDdl: () => {} };
-        executeDdl(commandOf(statement as string) as DdlCommand, { ...shared, ...ddl, ...level });
+        executeDdl(commandOf(statement as string) as DdlCommand, { ...shared, ...ddl });
       } else if ("write" in prepared)
         rows = executeDml(prepared.write, { ...shared, parameters, newKey: newName }).rows.map(
           (row) => [row],
@@ -210,7 +209,6 @@ export class EngineFixture {
 export const commandOf = (text: string): Command => parseStatements(text)[0]?.command as Command;
 
 const sourceOf = (reader: SqlReader): RowSource => ({
-  hasExactNumerics: true,
   *query(sql, parameters) {
     const rows = reader.query(sql, parameters as Parameters);
     try {

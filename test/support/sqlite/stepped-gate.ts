@@ -55,7 +55,6 @@ export class SteppedGate {
   nowMs = 0;
   lastIndex = 0;
   appliedIndex = 0;
-  executesFirst = true;
   readonly view = {
     term: 1,
     isLeader: true,
@@ -70,7 +69,6 @@ export class SteppedGate {
   /** The nodes to which the leader has an open connection. Remote requests come from `b`. */
   readonly connected = new Set(["b"]);
   lastResponse: unknown;
-  allowsLocal = true;
   runningStatement: number | undefined;
   readonly statements = { isAbandoned: false, isServing: false };
   readonly #options: GateOptions;
@@ -161,14 +159,12 @@ export class SteppedGate {
   }
 
   #newStep(): GateStep {
-    const { nowMs, lastIndex, appliedIndex, executesFirst } = this;
-    const { allowsLocal, runningStatement } = this;
+    const { nowMs, lastIndex, appliedIndex } = this;
+    const { runningStatement } = this;
     const node = {
       nowMs,
       lastIndex,
       appliedIndex,
-      executesFirst,
-      allowsLocal,
       runningStatement,
       statements: this.statements,
       view: this.view as CoreView,

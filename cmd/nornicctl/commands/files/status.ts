@@ -9,7 +9,6 @@ export async function filesStatus(client: Client): Promise<Json | undefined> {
 }
 
 export function filesText({ state, count, bytes, pending, lagMs, transfer }: Json): string {
-  if (state === "unreplicated") return "not replicated yet";
   const { path, doneBytes, totalBytes } = object(transfer);
   return [
     `${show(count)}, ${bytesText(Number(bytes))}`,

@@ -62,28 +62,25 @@ export function mergedId(
   place: string | undefined,
   { context, writeSet }: ExecutionState,
 ): string | undefined {
-  const { mergedId: derive, mergeIdentity = "canonical" } = context;
+  const { mergedId: derive } = context;
   if (derive === undefined) return undefined;
   const kind: EntityKind = "labels" in content ? "node" : "edge";
-  const description =
-    place !== undefined || mergeIdentity === "canonical"
-      ? (place ?? "") + canonicalText(content)
-      : storedText([...headOf(content, mergeIdentity === "pattern"), content.properties]);
+  const description = (place ?? "") + canonicalText(content);
   const probe = (salt: number): string | undefined => {
     const id = derive(kind, description, salt);
     return id === undefined || writeSet.isTaken(kind, id) ? undefined : id;
   };
-  return findFree(probe, mergeIdentity === "entity" ? Infinity : LINEAR_SALTS);
+  return findFree(probe);
 }
 
 /** An exponential search, because a pattern that is merged and deleted n times has used n salts. */
-function findFree(probe: (salt: number) => string | undefined, linearSalts: number): string {
+function findFree(probe: (salt: number) => string | undefined): string {
   let taken = -1;
   let free = 0;
   let id = probe(free);
   while (id === undefined) {
     taken = free;
-    free = free < linearSalts ? free + 1 : free * 2;
+    free = free < LINEAR_SALTS ? free + 1 : free * 2;
     id = probe(free);
   }
   while (free - taken > 1) {
@@ -96,14 +93,16 @@ function findFree(probe: (salt: number) => string | undefined, linearSalts: numb
   return id;
 }
 
-function headOf(content: Content, sortsEnds: boolean): readonly Value[] {
-  if ("labels" in content) return [content.labels];
+function headOf(content: Content): readonly Value[] {
+  if ("labels" in content) return [[...new Set(content.labels)].sort()];
   const { type, from, to, isUndirected } = content;
-  return sortsEnds && isUndirected && to < from ? [type, to, from] : [type, from, to];
+  return isUndirected && to < from ? [type, to, from] : [type, from, to];
 }
 
 /** Equal for any order of labels and any spelling of a number. */
 function canonicalText(content: Content): string {
-  const head = "labels" in content ? [[...new Set(content.labels)].sort()] : headOf(content, true);
-  return storedText([...head, fromStored(normalizeNumbers(toStored(content.properties)))]);
+  return storedText([
+    ...headOf(content),
+    fromStored(normalizeNumbers(toStored(content.properties))),
+  ]);
 }

@@ -138,11 +138,7 @@ export class ExecutionState {
     const { changesMax = Infinity } = this.context;
     const created = this.#deletes ? 0 : nodes.createdCount + edges.createdCount + creating;
     if (nodes.storedCount + edges.storedCount + created + deleting <= changesMax) return;
-    throw new ChangeLimitError(
-      changesMax,
-      this.#deletes ? "delete" : "write",
-      this.context.limitAwaitsUpgrade,
-    );
+    throw new ChangeLimitError(changesMax, this.#deletes ? "delete" : "write");
   }
 
   close(): void {

@@ -1,14 +1,4 @@
-import {
-  afterAll,
-  afterEach,
-  beforeAll,
-  beforeEach,
-  describe,
-  expect,
-  it,
-  onTestFinished,
-  vi,
-} from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { until } from "../../../../test/harness/until.js";
 import { requests } from "../../../../test/support/sql/bare-connection.js";
 import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
@@ -165,13 +155,6 @@ describe("read barriers", () => {
     client.connection.close();
     expect(fixture.barriers).toEqual(levels);
   });
-});
-
-it("below format level 4, a session is warned once of SERIALIZABLE and once of locks", async () => {
-  const level = vi.spyOn(fixture.transactions, "isClusterWide").mockResolvedValue(false);
-  onTestFinished(() => level.mockRestore());
-  const work = ["begin isolation level serializable", "select 1", "lock table acc", "rollback"];
-  expect([await one.run(...work), await one.run(...work)]).toEqual(["CN(1)CNCC", "C(1)CCC"]);
 });
 
 describe("calls to the worker", () => {

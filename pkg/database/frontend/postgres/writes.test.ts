@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from "vitest";
 import {
   messageOf,
   openAuthenticated,
@@ -6,8 +6,6 @@ import {
   settle,
 } from "../../../../test/support/sql/bare-connection.js";
 import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { deferred } from "../../../base/index.js";
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../../../storage/index.js";
 
 let fixture: SqlFixture;
 beforeAll(async () => {
@@ -266,21 +264,4 @@ it("COPY names the line with invalid UTF-8", async () => {
   await send("copy acc from stdin csv", data, messageOf("c"));
   expect(`${received[1]?.content}`).toMatch(/22021.*"UTF8": 0xfc.*line 2/);
   expect(state()).toBe("1|10 2|20");
-});
-
-it.each([
-  ["create sequence s", "C ZI"],
-  ["begin; create table t (n numeric); insert into t values ('NaN'); commit", "C C C C ZI"],
-  ["create table t (n numeric); create unique index on t (n) where n > 0", "C C ZI"],
-])("waits until a new cluster has raised its format level: %s", async (text, letters) => {
-  const cluster = await openSqlFixture([], undefined, LEVEL_FIRST);
-  onTestFinished(() => cluster.close());
-  const raised = deferred();
-  const node = { requireTables: () => raised.promise };
-  const peer = await openAuthenticated(cluster, {}, { kind: "none" }, node);
-  await peer.send(text);
-  cluster.raiseLevel(LEVEL_NEWEST);
-  raised.resolve();
-  await settle();
-  expect(peer.letters()).toBe(letters);
 });

@@ -32,9 +32,6 @@ export interface UserTransactionOptions extends Pick<WriteOptions, "durability" 
 export interface UserTransactionDeps extends UserClaimDeps {
   readonly directory: UserDirectory;
   readonly authenticator: Authenticator;
-  /** @throws ReplicationError `INVALID` if the format level has no users */
-  requireLevel(signal: AbortSignal | undefined): Promise<void>;
-  allows(feature: "rawPasswords"): Promise<boolean>;
   replicate(command: Command, options: UserTransactionOptions): Promise<Receipt>;
 }
 
@@ -90,7 +87,6 @@ export class UserTransaction {
    */
   async add(request: UserRequest): Promise<number> {
     if (request.kind !== "change-password") this.#requireAdmin();
-    await this.#deps.requireLevel(this.#options.signal);
     await this.#read();
     const claim = this.#claim;
     if (claim?.isEmpty) await claim.lookUp();
@@ -229,7 +225,7 @@ export class UserTransaction {
   }
 
   #verifierOf(password: string): Promise<string> {
-    return createVerifier(password, this.#deps.random, () => this.#deps.allows("rawPasswords"));
+    return createVerifier(password, this.#deps.random);
   }
 
   #randomToken(): string {

@@ -4,7 +4,6 @@ import type { QuerySource } from "../../../storage/index.js";
 import type { EntityKind } from "../../../storage/keyed-graph.js";
 import type { QueryContext, WriteSet } from "../../cypher/index.js";
 import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
-import type { WriteMode } from "./protocol.js";
 
 interface TakenIds {
   /** @param number - the value of `id` */
@@ -95,31 +94,18 @@ function firstIdFrom(stored: string | undefined): number {
 }
 
 /**
- * Ids derived from a MERGE's pattern, for writers that share no lock manager.
+ * Ids derived from a MERGE's pattern, for regions, which share no lock manager.
  * @param skipped - receives the keys of the ids that were tried
- * @returns undefined if locks exclude all other writers
  */
 export function derivedIds(
-  { hasClusterLocks, isMultiRegion }: WriteMode,
   source: () => QuerySource,
   skipped: Set<string>,
 ): QueryContext["mergedId"] {
-  if (hasClusterLocks && !isMultiRegion) return undefined;
   return (kind, description, salt) => {
     const id = derive(description, salt);
     skipped.add((kind === "node" ? nodeKey : edgeKey)(id));
-    // Below level 4, members of earlier versions must arrive at the same id.
-    return hasClusterLocks && source().hasRegionHistory?.(kind, id) ? undefined : id;
+    return source().hasRegionHistory?.(kind, id) ? undefined : id;
   };
-}
-
-/** A cluster without locks relies on equal ids, so it derives them as its oldest members do. */
-export function mergeIdentityOf({
-  isMultiRegion,
-  recordsIntents,
-}: WriteMode): QueryContext["mergeIdentity"] {
-  if (recordsIntents) return "canonical";
-  return isMultiRegion ? "pattern" : "entity";
 }
 
 function derive(description: string, salt: number): string {

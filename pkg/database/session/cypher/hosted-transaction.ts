@@ -1,6 +1,6 @@
 import { invariant, type QueryMemory } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import { isFeatureEnabled, LEVEL_FIRST } from "../../../storage/apply/format-level.js";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import type {
   GraphSnapshot,
@@ -30,7 +30,7 @@ import { catalogOf } from "./catalog.js";
 import { constrainedEntries, encodeColumns } from "./columnar-writes.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
-import { derivedIds, freshIds, mergeIdentityOf, takenIds } from "./entity-ids.js";
+import { derivedIds, freshIds, takenIds } from "./entity-ids.js";
 import { csvReader } from "./load-csv.js";
 import { parametersOf } from "./parameter-tables.js";
 import { findWrongType } from "./property-type-check.js";
@@ -140,8 +140,6 @@ export class HostedTransaction {
   #attempt: Attempt;
   /** The latest snapshot, which may be closed already. */
   #snapshot: GraphSnapshot | undefined;
-  /** The format level at the latest statement that wrote. */
-  #level: number = LEVEL_FIRST;
   #allowsCreationBatches = false;
   #reads: ReadRecorder | undefined;
 
@@ -241,24 +239,17 @@ export class HostedTransaction {
   #writes(): Pick<Changes, "operations" | "creations"> {
     const { writeSet, columns, skipped, schema, all } = this.#attempt;
     const isAlone = columns !== undefined && schema.length + skipped.size === 0;
-    const encoded = isAlone ? encodeColumns(columns, this.#level) : undefined;
+    const encoded = isAlone ? encodeColumns(columns, LEVEL_FLOOR) : undefined;
     if (encoded !== undefined) return { operations: [], creations: encoded };
     this.#attempt.materialize();
     const mode = all.find(({ writeMode }) => writeMode)?.writeMode;
     // Indexes and constraints come first, so that they apply to the transaction's own writes.
     const operations = schema.concat(writeSet ? toOperations(writeSet, skipped, mode) : []);
-    const changesMax = operationsMaxAt(this.#level);
-    if (operations.length > changesMax)
-      throw new ChangeLimitError(changesMax, "write", this.#limitAwaitsUpgrade);
+    const changesMax = CHANGES_MAX;
+    if (operations.length > changesMax) throw new ChangeLimitError(changesMax, "write");
     const creations =
-      mode?.isFinal && this.#allowsCreationBatches
-        ? toCreationBatch(operations, this.#level)
-        : undefined;
+      mode?.isFinal && this.#allowsCreationBatches ? toCreationBatch(operations) : undefined;
     return { operations: creations === undefined ? operations : [], creations };
-  }
-
-  get #limitAwaitsUpgrade(): boolean {
-    return !isFeatureEnabled("largeCommands", this.#level);
   }
 
   /** @param earlierPlans - those of the statements that ran elsewhere, if that was in this thread */
@@ -329,7 +320,7 @@ export class HostedTransaction {
     plan?: CompiledPlan,
   ): Steps<StatementRun> {
     const { snapshots, clock } = this.#deps;
-    const { readOnly, isStatement, isolation } = this.#start;
+    const { readOnly, isStatement } = this.#start;
     const attempt = this.#attempt;
     const source = this.#openSnapshot();
     const tracking = !readOnly && !isStatement;
@@ -344,10 +335,8 @@ export class HostedTransaction {
     const { writeSet, schema: pendingSchema } = attempt;
     if (prepared.writes) {
       attempt.constraints = statementConstraints(source);
-      this.#level = source.formatLevel();
       // An empty store has no format level yet.
-      this.#allowsCreationBatches =
-        source.keyed.version > 0 && isFeatureEnabled("creationBatches", this.#level);
+      this.#allowsCreationBatches = source.keyed.version > 0;
     }
     const wait = new StatementWait(snapshots, clock);
     const database = this.#databaseOf(prepared);
@@ -362,8 +351,7 @@ export class HostedTransaction {
       );
       // The snapshot of a write stays open for its constraint check.
       if (!prepared.writes) this.#releaseSnapshot();
-      if (statement.activities) return [...notices, ...listingNotices(statement.activities)];
-      return isolation === "snapshot" ? [...notices, NOT_SERIALIZABLE] : notices;
+      return statement.activities ? [...notices, ...listingNotices(statement.activities)] : notices;
     };
     const deps = {
       statement,
@@ -419,13 +407,7 @@ export class HostedTransaction {
 
   #locksOf(written: Entries): LockSet {
     const { locks, writeSet, constraints, columns } = this.#attempt;
-    return locks.of(
-      written,
-      writeSet?.entries ?? written,
-      constraints,
-      this.#level,
-      columns?.storedEnds(),
-    );
+    return locks.of(written, writeSet?.entries ?? written, constraints, columns?.storedEnds());
   }
 
   /** Under READ COMMITTED each statement has its own snapshot, and so has each batch. */
@@ -460,6 +442,7 @@ export class HostedTransaction {
   ): QueryContext {
     const { seed, nowMs, writeMode, activities, server, users } = statement;
     const { locks, skipped } = this.#attempt;
+    const isMultiRegion = writeMode?.isMultiRegion;
     const random = seededNumbers(seed);
     const realtimeMs = realtimeOf(statement, this.#deps.clock);
     const listing = activities && transactionCatalog(activities, nowMs, terminated);
@@ -474,18 +457,16 @@ export class HostedTransaction {
       },
       random,
       memory: this.#deps.memory,
-      changesMax: operationsMaxAt(this.#level),
-      limitAwaitsUpgrade: this.#limitAwaitsUpgrade,
+      changesMax: CHANGES_MAX,
       newId: freshIds(
         takenIds(writeSet, () => this.#latestSnapshot().source),
         random,
         statement.firstId,
       ),
-      mergedId: writeMode && derivedIds(writeMode, () => this.#latestSnapshot().source, skipped),
-      mergeIdentity: writeMode && mergeIdentityOf(writeMode),
-      recordsIntents: writeMode?.recordsIntents,
-      recordsDependencies:
-        writeMode?.recordsIntents && isFeatureEnabled("consumption", writeSet.source.formatLevel()),
+      mergedId: isMultiRegion
+        ? derivedIds(() => this.#latestSnapshot().source, skipped)
+        : undefined,
+      recordsIntents: isMultiRegion,
       onMerge: (entity) => locks.onMerge(entity),
       lockShared: (entity) => locks.lockShared(entity),
       isFilling: (index, secondsMax) => wait.isFilling(index, secondsMax),
@@ -528,11 +509,7 @@ function hasStaleWrite({ readSet }: WriteSet, { nodes, edges }: Entries): boolea
 }
 
 const DIFFERENT: Replayed = { changes: undefined };
-const NOT_SERIALIZABLE: Notice = {
-  kind: "NotSerializable",
-  subject: "",
-  place: { offset: 0, line: 1, column: 1 },
-};
+const CHANGES_MAX = operationsMaxAt(LEVEL_FLOOR);
 
 const nanos = (ms: number): bigint => BigInt(Math.trunc(ms)) * 1_000_000n;
 

@@ -130,11 +130,6 @@ describe("MERGE", () => {
   it("does not reuse the id of a deleted node", async () => {
     expect(await db.rows(MERGE_AND_DELETE)).not.toEqual(await db.rows(MERGE_AND_DELETE));
   });
-
-  it("derives the ids of earlier versions while locks are local to a node", async () => {
-    db.transactions.isClusterWide = async () => false;
-    expect(await db.rows(MERGE_AND_DELETE)).toEqual([["4262944345163442"]]);
-  });
 });
 
 describe("unique constraints", () => {
@@ -213,13 +208,6 @@ describe("SERIALIZABLE", () => {
     }
     for (const one of both) await one.commit();
     expect(await db.rows("MATCH (n:Seen) RETURN n.n")).toEqual([[1], [1]]);
-  });
-
-  it("warns while reads cannot be validated", async () => {
-    db.transactions.isClusterWide = async () => false;
-    const format = { kind: "json", jsonFormat: "readable" } as const;
-    const result = await db.queries.run("RETURN 1", {}, format, serializable);
-    expect((await result.discard()).notices).toMatchObject([{ kind: "NotSerializable" }]);
   });
 });
 

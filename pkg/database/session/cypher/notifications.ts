@@ -66,14 +66,6 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
     status: "01N82",
     condition: "server is not available",
   },
-  NotSerializable: {
-    code: "Neo.ClientNotification.Transaction.SerializableUnavailable",
-    title: "The transaction runs under snapshot isolation.",
-    severity: "WARNING",
-    category: "UNSUPPORTED",
-    status: "01000",
-    condition: "serializable isolation is unavailable",
-  },
 };
 
 export function toNotification(notice: Notice): Notification {
@@ -88,8 +80,6 @@ function describe({ kind, subject, nearest }: Notice): string {
   if (kind === "UnavailableNode") return subject;
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
-  if (kind === "NotSerializable")
-    return "Reads are not validated below format level 4, so write skew is possible. Once all members are upgraded, run: nornicctl upgrade finish";
   if (kind === "ShadowedVariable")
     return `The variable \`${subject}\` hides one of the outer query. Neo4j rejects this: rename it`;
   if (kind === "WriteBeforeBatches")

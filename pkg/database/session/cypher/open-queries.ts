@@ -1,7 +1,6 @@
 import { invariant, NO_POSITION, type Position } from "../../../base/index.js";
 import type { ReadLevel, Replicator } from "../../../replication/index.js";
 import { delay, type Random, type RuntimeDeps } from "../../../runtime/index.js";
-import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
 import { readAtBookmark } from "../../../storage/graph/queries.js";
 import type { SqliteStorage } from "../../../storage/index.js";
 import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
@@ -25,10 +24,7 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
-  readonly service: Pick<
-    Service,
-    "writeCreations" | "write" | "allows" | "authenticator" | "settleLevel" | "beginUsers"
-  >;
+  readonly service: Pick<Service, "writeCreations" | "write" | "authenticator" | "beginUsers">;
   /** The default read consistency level. */
   readonly readLevel: ReadLevel;
   /**
@@ -101,11 +97,6 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       return receipt;
     },
     beginUsers: (actor, options) => service.beginUsers(actor, options),
-    settleLevel: (signal, timeoutMs) => service.settleLevel(signal, timeoutMs),
-    allowsNewer: () => service.allows("note"),
-    allowsIntents: isMultiRegion
-      ? async () => isFeatureEnabled("writeIntents", (await storage.format?.())?.level ?? 0)
-      : undefined,
     onClose: () => {
       closing.abort();
       inline?.close();

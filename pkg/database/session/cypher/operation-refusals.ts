@@ -1,8 +1,6 @@
 import { ReplicationError } from "../../../replication/index.js";
-import { FEATURE_LEVELS } from "../../../storage/apply/format-level.js";
 import { CommandSizeError } from "../../../storage/graph/command-size-error.js";
-import { isSearchIndexType } from "../../../storage/index/index-config.js";
-import { isExtended, labelsOf } from "../../../storage/index/schema-definition.js";
+import { labelsOf } from "../../../storage/index/schema-definition.js";
 import type { Operation } from "../../../storage/index.js";
 import { STORAGE_LIMITS } from "../../../storage/limits.js";
 import { SIZE_ADVICE, SMALLER_BATCHES } from "../../cypher/change-limit.js";
@@ -24,7 +22,7 @@ export function explainRefusal(error: unknown, operations: readonly Operation[])
   const message =
     error instanceof CommandSizeError
       ? describeSize(operations)
-      : operation && (describeLevel(error, operation) ?? describeProblem(operation));
+      : operation && describeProblem(operation);
   if (message === undefined) return error;
   return new ReplicationError(error.code, message, error.details, { cause: error });
 }
@@ -33,19 +31,6 @@ function describeSize(operations: readonly Operation[]): string {
   const onlyDeletes = operations.every(({ op }) => op.startsWith("delete_") || op === "note");
   const advice = onlyDeletes ? SIZE_ADVICE.delete : `${SIZE_ADVICE.write}, or ${SMALLER_BATCHES}`;
   return `The transaction was rolled back, because its changes are larger than ${STORAGE_LIMITS.commandBytesMax} bytes. ${advice}`;
-}
-
-function describeLevel({ details }: ReplicationError, operation: Operation): string | undefined {
-  if (operation.op !== "create_schema" || !isExtended(operation)) return undefined;
-  if (details.reason !== "format_level") return undefined;
-  const advice = "Once all members are upgraded, run: nornicctl upgrade finish";
-  if (isSearchIndexType(operation.indexType))
-    return `Vector and full-text indexes need format level ${FEATURE_LEVELS.searchIndexes}. ${advice}`;
-  const what =
-    operation.entity === undefined
-      ? "Property type constraints"
-      : "Indexes and constraints on relationships";
-  return `${what} need format level ${FEATURE_LEVELS.extendedSchema}. ${advice}`;
 }
 
 function describeProblem(operation: Operation): string | undefined {

@@ -58,12 +58,8 @@ export interface StatementContext {
 export interface WriteMode {
   /** The commit adds no operation, such as a cached result, so the host may encode it. */
   readonly isFinal?: boolean;
-  /** False below format level 4, where locks exclude only the transactions of this node. */
-  readonly hasClusterLocks: boolean;
-  /** Other regions write without these locks. */
+  /** Other regions write without these locks, so operations carry their `WriteIntent`. */
   readonly isMultiRegion: boolean;
-  /** In a region from format level 8 on: operations carry their `WriteIntent`. */
-  readonly recordsIntents?: boolean | undefined;
 }
 
 export interface TransactionStart {
@@ -73,8 +69,7 @@ export interface TransactionStart {
   readonly isRestricted?: boolean | undefined;
   /** It is one statement, which may commit parts of its work by itself. */
   readonly isStatement: boolean;
-  /** `snapshot` stands in for `serializable` where the leader cannot validate reads. */
-  readonly isolation: "read committed" | "snapshot" | "serializable";
+  readonly isolation: "read committed" | "serializable";
   readonly startedMs: number;
   /** The default is `neo4j`. */
   readonly database?: DatabaseName | undefined;

@@ -28,8 +28,6 @@ export class Queries {
   constructor(parts: QueriesParts) {
     this.#parts = parts;
     this.#shared = {
-      hasClusterLocks: false,
-      recordsIntents: false,
       contexts: new StatementContexts(parts),
       history: new KnownHistory(),
       load: new RelationshipLoad(),

@@ -103,10 +103,6 @@ export class ReadRecorder implements QuerySource {
     return this.#wholeGraph().indexedIds(name, key, limit);
   }
 
-  formatLevel(): number {
-    return this.#source.formatLevel();
-  }
-
   indexes(): readonly SourceIndex[] {
     return this.#source.indexes();
   }

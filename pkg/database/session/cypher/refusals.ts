@@ -100,12 +100,6 @@ export function resultNotCached(): QueryError {
   return new QueryError(NOT_RETRYABLE, message, undefined, "applied");
 }
 
-export function batchesWithRequestId(): QueryError {
-  const message =
-    "IN TRANSACTIONS with a request id needs format level 2; nothing was written. Once all members are upgraded, run: nornicctl upgrade finish";
-  return new QueryError("Neo.ClientError.Statement.ArgumentError", message);
-}
-
 /** The code is one that neither drivers nor proxies retry. */
 export function batchesUnfinished(): ReplicationError {
   const message =

@@ -69,18 +69,6 @@ it("QU-20 never returns a different result in place of one too large to cache", 
   });
 });
 
-it("QU-20 accepts request ids in a cluster with members of an older version", async () => {
-  const older = await openQueryFixture({ overrides: { allowsNewer: async () => false } });
-  await older.rows("CREATE (:Job {n: 1})", {}, { requestId: "a" });
-  await older.rows("MATCH (j:Job {n: 2}) SET j.n = 3", {}, { requestId: "b" });
-  await older.rows("MATCH (j:Job) SET j.lock = 1 REMOVE j.lock", {}, { requestId: "c" });
-  expect(await older.rows("MATCH (j:Job) RETURN j.n")).toEqual([[1]]);
-  const batches = "MATCH (j:Job) CALL (j) { DELETE j } IN TRANSACTIONS";
-  await expect(older.rows(batches, {}, { requestId: "d" })).rejects.toThrow("upgrade finish");
-  expect(older.entries.flat().map(({ op }) => op)).toEqual(["put_node", "patch_node"]);
-  await older.close();
-});
-
 describe("a batched statement", () => {
   const BATCHES = `UNWIND range(1, 6) AS n
                    CALL (n) { CREATE (:T {n: n}) } IN TRANSACTIONS OF 2 ROWS`;

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
+import { afterEach, beforeEach, expect, it } from "vitest";
 import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
 
 let fixture: QueryFixture;
@@ -73,31 +73,6 @@ it("an index without a name can be created again, as in earlier versions", async
   for (const text of [...indexes, ...indexes]) await fixture.rows(`CREATE ${text}`);
   expect((await names("INDEXES")).sort()).toEqual(["index_A_x", "lookup_index", "text_index_A_x"]);
 });
-
-it("below format level 5, statements of earlier versions run and the others name the upgrade", async () => {
-  const older = await openQueryFixture({ level: 4 });
-  onTestFinished(() => older.close());
-  await older.rows("CREATE (:A)");
-  await older.rows("CREATE INDEX range FOR (n:A) ON (n.x)");
-  await older.rows("CREATE TEXT INDEX text IF NOT EXISTS FOR (n:A) ON (n.x)");
-  await older.rows("CREATE LOOKUP INDEX FOR (n) ON EACH labels(n)");
-  const newer = [
-    "TEXT INDEX FOR ()-[r:R]-() ON (r.x)",
-    "CONSTRAINT FOR ()-[r:R]-() REQUIRE r.x IS UNIQUE",
-    "CONSTRAINT FOR (n:A) REQUIRE n.x IS :: STRING",
-  ];
-  await Promise.all(
-    newer.map((text) =>
-      expect(older.rows(`CREATE ${text}`)).rejects.toThrow(
-        /need format level 5.*nornicctl upgrade finish/,
-      ),
-    ),
-  );
-  expect(await older.rows("SHOW INDEXES YIELD name, type")).toEqual([
-    ["range", "RANGE"],
-    ["text", "RANGE"],
-  ]);
-}, 60_000);
 
 const SEARCH_INDEXES = [
   "CREATE VECTOR INDEX $name IF NOT EXISTS FOR (n:A) ON n.v OPTIONS {indexConfig: {`vector.dimensions`: toInteger($d), `vector.similarity_function`: $f}}",
@@ -182,15 +157,3 @@ it("a rejected schema command has the code that Neo4j reports", async () => {
   await fixture.rows("EXPLAIN DROP INDEX f");
   expect((await names("INDEXES")).sort()).toEqual(["f", "u"]);
 });
-
-it("below format level 6, a vector or full-text index names the upgrade", async () => {
-  const older = await openQueryFixture({ level: 5 });
-  onTestFinished(() => older.close());
-  await older.rows("CREATE (:A)");
-  const newer = ["VECTOR INDEX FOR (n:A) ON n.v", "FULLTEXT INDEX FOR (n:A) ON EACH [n.t]"];
-  await Promise.all(
-    newer.map((text) =>
-      expect(older.rows(`CREATE ${text}`)).rejects.toThrow(/need format level 6.*upgrade finish/),
-    ),
-  );
-}, 60_000);

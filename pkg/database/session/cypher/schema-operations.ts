@@ -1,5 +1,3 @@
-import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
-import { isSearchIndexType } from "../../../storage/index/index-config.js";
 import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.js";
 import type { Operation } from "../../../storage/index.js";
 import { CypherError, type SchemaCommand } from "../../cypher/index.js";
@@ -24,15 +22,10 @@ type Rules = readonly SchemaRule[];
 
 /**
  * An index or constraint as operations for the log; none when there is nothing to do.
- * @param level - the format level in effect
  * @throws CypherError naming what is not there
  */
-export function schemaOperations(
-  command: SchemaCommand,
-  rules: Rules,
-  level: number,
-): readonly Operation[] {
-  if (command.kind === "create-index") return createIndex(command, rules, level);
+export function schemaOperations(command: SchemaCommand, rules: Rules): readonly Operation[] {
+  if (command.kind === "create-index") return createIndex(command, rules);
   if (command.kind === "create-constraint") return createConstraint(command, rules);
   if (command.kind === "drop-described") return dropDescribed(command.described, rules);
   const { name, ifExists } = command;
@@ -87,31 +80,21 @@ export function schemaCounters(
   }
 }
 
-/**
- * Below format level 5 the type of an index is not stored, and a TEXT index beside a RANGE index is
- * legal. An equivalent index is then skipped with IF NOT EXISTS, but not rejected without it.
- */
-function createIndex(command: CreateIndex, rules: Rules, level: number): readonly Operation[] {
+function createIndex(command: CreateIndex, rules: Rules): readonly Operation[] {
   const { name, ifNotExists } = command;
   const asked = indexDefinition(command);
   checkOptions(command.options, asked);
-  const storesType = isFeatureEnabled("extendedSchema", level);
-  if (!storesType && command.type === "LOOKUP") return [];
-  const hasType = storesType || asked.entity !== undefined || isSearchIndexType(asked.indexType);
-  const wanted = toIndexRule(
-    hasType ? asked : indexDefinition({ ...command, type: "RANGE" }),
-    name,
-  );
+  const wanted = toIndexRule(asked, name);
   const equal = rules.filter(
     (rule) => (rule.type === "index" || hasEntries(rule)) && hasSameSchema(rule, wanted),
   );
   const own = equal.find((rule) => rule.name === wanted.name && rule.type === "index");
   if (own !== undefined && isIneffective(own)) return rebuildOperations(own);
   const existing = own ?? equal.find((rule) => !isIneffective(rule));
-  if (existing !== undefined && (hasType || command.type === "RANGE")) {
+  if (existing !== undefined) {
     if (ifNotExists) return [];
-    if (hasType && !(own && isRepeatable(command))) throw equivalentIndex(existing, wanted, name);
-    if (hasType && wanted.isNamed) return [];
+    if (!(own && isRepeatable(command))) throw equivalentIndex(existing, wanted, name);
+    if (wanted.isNamed) return [];
   }
   if (!wanted.isNamed) return [createOperation(wanted)];
   return define(name === undefined ? withFreeName(wanted, rules) : wanted, ifNotExists, rules);

@@ -92,7 +92,7 @@ export class StatementRun {
     const { context, pendingSchema } = this.#deps;
     const { source } = context.writeSet;
     const rules = withPending(schemaRules(source), [...pendingSchema, ...this.schema]);
-    const operations = schemaOperations(command, rules, source.formatLevel());
+    const operations = schemaOperations(command, rules);
     this.schema.push(...operations);
     for (const name of Object.keys(schemaCounters(operations, rules)) as (keyof SchemaCounters)[])
       this.#schemaCounters[name] = (this.#schemaCounters[name] ?? 0) + 1;

@@ -60,7 +60,6 @@ import type {
 } from "./query-transaction.js";
 import {
   batchesUnfinished,
-  batchesWithRequestId,
   hasEnded,
   notTerminated,
   outdated,
@@ -76,13 +75,12 @@ import { settled } from "./settled.js";
 import type { StatementContexts } from "./statement-contexts.js";
 import { denialOf, type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
 import { mixedTransaction, UserChanges } from "./user-changes.js";
-import { isNewer, withoutNewer } from "./write-set-operations.js";
 
 export interface QueriesParts extends LifetimeDeps {
   readonly host: QueryHost;
   /** Present if the host is on other threads. */
   readonly inline?: InlineRunner | undefined;
-  readonly transactions: Pick<TransactionManager, "openSession" | "isClusterWide" | "registry">;
+  readonly transactions: Pick<TransactionManager, "openSession" | "registry">;
   /** The consistency level of transactions that name none. */
   readonly readLevel: ReadLevel;
   /** The replicator's default timeout of a write. */
@@ -101,11 +99,6 @@ export interface QueriesParts extends LifetimeDeps {
   /** Audits a write that the role of its client does not allow. */
   onWriteDenied?(options: TransactionOptions): void;
   readonly beginUsers: Service["beginUsers"];
-  readonly settleLevel: Service["settleLevel"];
-  /** Whether every member knows the operations of format level 2. */
-  readonly allowsNewer: () => Promise<boolean>;
-  /** Whether this node has applied format level 8. Only a region provides it. */
-  readonly allowsIntents?: (() => Promise<boolean>) | undefined;
   readonly onClose?: (() => void) | undefined;
   readonly timers: Timers;
   readonly random: Random;
@@ -120,10 +113,6 @@ interface CommitOptions
 }
 
 export interface SharedState {
-  /** True once locks are known to be cluster-wide, which is final. */
-  hasClusterLocks: boolean;
-  /** True once a region is known to accept write intents, which is final. */
-  recordsIntents: boolean;
   readonly contexts: StatementContexts;
   readonly history: KnownHistory;
   readonly load: RelationshipLoad;
@@ -183,7 +172,6 @@ export class OpenTransaction implements QueryTransaction {
   #owesBarrier: boolean;
   /** Whether the latest read barrier covered the leader's state. */
   #hasLeaderState: boolean;
-  #writeMode: WriteMode | undefined;
   /** The text of its only statement so far, if that may be part of a `RelationshipLoad`. */
   #loadText: string | undefined;
   #hasWrites = false;
@@ -424,9 +412,7 @@ export class OpenTransaction implements QueryTransaction {
   ): Promise<Started | Delegated | undefined> {
     const [host, { id }, { transactions }] = [this.#host, this.#own, this.#deps];
     const statement = this.#shared.contexts.statementOf(given);
-    const { hasClusterLocks, recordsIntents } = this.#shared;
-    if (hasClusterLocks && (recordsIntents || !this.#deps.isMultiRegion))
-      this.#writeMode ??= this.#modeOf(true);
+    const mode: WriteMode = { isMultiRegion: this.#deps.isMultiRegion, isFinal: !this.#request };
     let server: ServerInfo | undefined;
     let users: Parameters<QueryHost["run"]>[1]["users"];
     for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
@@ -437,10 +423,10 @@ export class OpenTransaction implements QueryTransaction {
         await this.#seeLeaderState();
         continue;
       }
-      const start = this.#isInHost ? undefined : await this.#describeStart();
+      const start = this.#isInHost ? undefined : this.#describeStart();
       this.#checkOpen();
       this.#isInHost = true;
-      const writeMode = this.#hasLeaderState ? this.#writeMode : undefined;
+      const writeMode = this.#hasLeaderState ? mode : undefined;
       const begun = settled(
         await host.run(
           id,
@@ -454,21 +440,8 @@ export class OpenTransaction implements QueryTransaction {
       else if (begun.needs === "activities")
         activities = await transactions.registry.list(this.#lifetime.client);
       else if (begun.needs === "server") server = await this.#serverInfo();
-      else {
-        if (!hasClusterLocks) await this.#settleLevel();
-        await this.#seeLeaderState();
-        if (!recordsIntents && (await this.#deps.allowsIntents?.()))
-          this.#shared.recordsIntents = true;
-        this.#writeMode ??= this.#modeOf(await this.#isClusterWide());
-      }
+      else await this.#seeLeaderState();
     }
-  }
-
-  /** The first write of a new cluster must run on a snapshot that has the chosen format level. */
-  async #settleLevel(): Promise<void> {
-    if (await this.#deps.transactions.isClusterWide()) return;
-    await this.#deps.settleLevel(this.#own.options.signal, this.#own.options.timeoutMs);
-    if (await this.#isClusterWide()) await this.#barrier("LEADER");
   }
 
   async #serverInfo(): Promise<ServerInfo> {
@@ -477,30 +450,11 @@ export class OpenTransaction implements QueryTransaction {
     return { user, roles, hosts: await this.#shared.listHosts() };
   }
 
-  #modeOf(hasClusterLocks: boolean): WriteMode {
-    const { recordsIntents } = this.#shared;
-    return {
-      hasClusterLocks,
-      isMultiRegion: this.#deps.isMultiRegion,
-      recordsIntents,
-      isFinal: !this.#request,
-    };
-  }
-
-  async #isClusterWide(): Promise<boolean> {
-    const shared = this.#shared;
-    if (!shared.hasClusterLocks && (await this.#deps.transactions.isClusterWide()))
-      shared.hasClusterLocks = true;
-    return shared.hasClusterLocks;
-  }
-
-  async #describeStart(): Promise<TransactionStart> {
+  #describeStart(): TransactionStart {
     const { options, isStatement } = this.#own;
     const { readOnly = false, serializable, database } = options;
     const { cancelFlag: cancel } = this.#lifetime.session;
-    let isolation: TransactionStart["isolation"] = "read committed";
-    if (serializable && !readOnly) await this.#settleLevel();
-    if (serializable) isolation = (await this.#isClusterWide()) ? "serializable" : "snapshot";
+    const isolation = serializable ? "serializable" : "read committed";
     const [startedMs, isRestricted] = [this.#startedMs, this.#denial !== undefined];
     return { readOnly, isRestricted, isStatement, isolation, startedMs, database, cancel };
   }
@@ -588,8 +542,7 @@ export class OpenTransaction implements QueryTransaction {
   async #underClaim(run: () => Promise<void>): Promise<void> {
     const request = this.#request;
     if (request === undefined) return run();
-    const { allowsNewer, random, write } = this.#deps;
-    if (!(await allowsNewer())) throw batchesWithRequestId();
+    const { random, write } = this.#deps;
     const { timeoutMs, term } = this.#own.options;
     const writeNote: WriteNote = async (text, requestId) =>
       (await write([{ op: "note", text }, CLAIM_MARKER], { requestId, timeoutMs, term })).result;
@@ -611,7 +564,7 @@ export class OpenTransaction implements QueryTransaction {
     const run = async ({ isRetry }: { readonly isRetry: boolean }): Promise<Execution> => {
       if (isRetry && batch !== undefined)
         batch = settled(await host.proceed(id, { kind: "retry" }));
-      const writes = batch?.creations ?? (await this.#supported(batch?.operations ?? []));
+      const writes = batch?.creations ?? batch?.operations ?? [];
       return this.#committing(batch ?? { ...first, locks: {} }, writes, undefined, () => {
         this.#batchesCommitted += 1;
       });
@@ -642,9 +595,7 @@ export class OpenTransaction implements QueryTransaction {
       const built = await builds.build(changes.operations);
       const note = await this.#note(isAutocommit);
       const all = note === undefined ? built : [...built, { op: "note", text: note } as const];
-      const operations = await this.#supported(
-        this.#request?.hasClaim ? [...all, CLAIM_MARKER] : all,
-      );
+      const operations = this.#request?.hasClaim ? [...all, CLAIM_MARKER] : all;
       return this.#committing(changes, operations, this.#request?.key, ({ replayed, result }) => {
         if (replayed && note !== undefined)
           duplicate = () => this.#reconcile(result, note, isAutocommit);
@@ -708,11 +659,6 @@ export class OpenTransaction implements QueryTransaction {
     };
     const reads = changes.reads && { keys: changes.reads, snapshot: changes.snapshot.index };
     return this.#toExecution(changes, { propose, reads });
-  }
-
-  async #supported(operations: readonly Operation[]): Promise<readonly Operation[]> {
-    const isTooNew = operations.some(isNewer) && !(await this.#deps.allowsNewer());
-    return isTooNew ? withoutNewer(operations) : operations;
   }
 
   #constraintBuilds(): ConstraintBuilds {

@@ -1,5 +1,4 @@
 import { hash } from "node:crypto";
-import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import type { SchemaDefinition } from "../../../storage/index.js";
 import {
@@ -73,7 +72,6 @@ export class WriteLocks {
     written: Entries,
     all: Entries,
     constraints: readonly SchemaDefinition[],
-    level: number,
     storedEnds?: string[],
   ): LockSet {
     const locks = new Map<LockMode, Set<string>>();
@@ -105,7 +103,7 @@ export class WriteLocks {
     // Comparing concatenated keys would flatten each of them first.
     const shared = inLockOrder(storedEnds ?? [...ends].filter(isStored));
     const sorted = [...locks].map(([mode, keys]) => [mode, inLockOrder([...keys])]);
-    if (shared.length >= PACKED_KEYS_MIN && isFeatureEnabled("packedLocks", level))
+    if (shared.length >= PACKED_KEYS_MIN)
       return { ...Object.fromEntries(sorted), packed: packKeys(existenceKey(""), shared) };
     if (shared.length > 0) sorted.push(["access share", shared.map(existenceKey)]);
     return Object.fromEntries(sorted);

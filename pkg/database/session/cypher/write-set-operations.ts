@@ -1,5 +1,6 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
 import {
   CREATION_BATCH_MIN,
@@ -10,15 +11,8 @@ import { ABSENT, isCreation } from "../../../storage/graph/creations.js";
 import { mayHaveFloats } from "../../../storage/graph/packed-operations.js";
 import { validateOperations } from "../../../storage/graph/validate.js";
 import type { Operation, Precondition } from "../../../storage/index.js";
-import {
-  type EdgeValue,
-  type NodeValue,
-  parseStoredMap,
-  storedName,
-  toStoredMap,
-  type ValueMap,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, NodeEntry, WriteSet } from "../../cypher/index.js";
+import { type EdgeValue, type NodeValue, toStoredMap } from "../../../storage/values/index.js";
+import type { WriteSet } from "../../cypher/index.js";
 import type { WriteMode } from "./protocol.js";
 import { withIntent } from "./write-intents.js";
 
@@ -36,8 +30,6 @@ export function toOperations(
   skipped: ReadonlySet<string>,
   mode?: WriteMode,
 ): Operation[] {
-  // Below format level 8, the sums of several regions add up only as increment operations.
-  const sendsIncrements = mode?.isMultiRegion && !mode.recordsIntents;
   const { nodes, edges } = writeSet.changes();
   const guarded = new Set<string>();
   const guard = (key: string): Guard => {
@@ -45,36 +37,25 @@ export function toOperations(
     const seen = writeSet.readSet.get(key);
     return seen === undefined ? {} : { if: { version: seen.version } };
   };
-  const split = (entry: NodeEntry | EdgeEntry | undefined, patch: ValueMap) =>
-    splitIncrements(sendsIncrements ? entry : undefined, patch);
   const operations: Operation[] = [
     ...nodes.created.map(createNode),
     ...nodes.changed.flatMap(({ id, properties, labelsAdded, labelsRemoved }): Operation[] => {
       const entry = writeSet.entries.nodes.get(id);
-      const { assigned, increments } = split(entry, properties);
       const patch = {
         ...STABLE_SHAPE,
-        ...(assigned.size === 0 ? {} : { properties: toStoredMap(assigned) }),
+        ...(properties.size === 0 ? {} : { properties: toStoredMap(properties) }),
         ...(labelsAdded.length + labelsRemoved.length > 0
           ? { labels: entry?.value.labels ?? [] }
           : {}),
       };
       const check = guard(nodeKey(id));
-      const sums = increments.map(
-        (one): Operation => ({ op: "increment_node", id, ...one, ...check }),
-      );
-      if (Object.keys(patch).length === 0) return sums;
-      return [{ op: "patch_node", id, ...patch, ...check }, ...sums];
+      return Object.keys(patch).length === 0 ? [] : [{ op: "patch_node", id, ...patch, ...check }];
     }),
     ...edges.created.map(createEdge),
     ...edges.changed.flatMap(({ id, properties }): Operation[] => {
-      const { assigned, increments } = split(writeSet.entries.edges.get(id), properties);
       const check = guard(edgeKey(id));
-      const sums = increments.map(
-        (one): Operation => ({ op: "increment_edge", id, ...one, ...check }),
-      );
-      if (assigned.size === 0) return sums;
-      return [{ op: "patch_edge", id, properties: toStoredMap(assigned), ...check }, ...sums];
+      if (properties.size === 0) return [];
+      return [{ op: "patch_edge", id, properties: toStoredMap(properties), ...check }];
     }),
     ...edges.deleted.map((id) => ({ op: "delete_edge" as const, id, ...guard(edgeKey(id)) })),
     ...nodes.deleted.map((id) => ({ op: "delete_node" as const, id, ...guard(nodeKey(id)) })),
@@ -88,7 +69,7 @@ export function toOperations(
     operations.push({ op, id: key.slice(2), ...UNCHANGED, if: { version } });
   }
   const { entries } = writeSet;
-  return mode?.recordsIntents ? operations.map((one) => withIntent(one, entries)) : operations;
+  return mode?.isMultiRegion ? operations.map((one) => withIntent(one, entries)) : operations;
 }
 
 /**
@@ -96,59 +77,19 @@ export function toOperations(
  * before the writer.
  * @returns undefined if the operations must be sent as a list, which also reports an invalid one
  */
-export function toCreationBatch(
-  operations: readonly Operation[],
-  level: number,
-): CreationBatch | undefined {
+export function toCreationBatch(operations: readonly Operation[]): CreationBatch | undefined {
   const isLoad = operations.length >= CREATION_BATCH_MIN && operations.every(isCreation);
   if (!isLoad || mayHaveFloats(operations)) return undefined;
   try {
-    return encodeCreations(validateOperations(operations, level));
+    return encodeCreations(validateOperations(operations, LEVEL_FLOOR));
   } catch (error) {
     if (error instanceof ReplicationError) return undefined;
     throw error;
   }
 }
 
-interface SplitPatch {
-  readonly assigned: ValueMap;
-  readonly increments: readonly { readonly property: string; readonly by: number }[];
-}
-
-function splitIncrements(entry: NodeEntry | EdgeEntry | undefined, patch: ValueMap): SplitPatch {
-  if (entry?.base === undefined || !entry.incremented?.size)
-    return { assigned: patch, increments: [] };
-  const before = parseStoredMap(entry.base.properties);
-  const assigned = new Map(patch);
-  const increments = [...entry.incremented].flatMap((name) => {
-    const [old, result] = [before.get(name) ?? 0, patch.get(name)];
-    if (typeof old !== "number" || typeof result !== "number") return [];
-    const by = result - old;
-    if (by === 0 || ![old, result, by].every(Number.isSafeInteger)) return [];
-    assigned.delete(name);
-    return [{ property: storedName(name), by }];
-  });
-  return { assigned, increments };
-}
-
 /** A patch that changes nothing still refuses the command when the version is another one. */
 const UNCHANGED = { properties: {} } as const;
-
-export function isNewer({ op }: Operation): boolean {
-  return op === "touch_node" || op === "touch_edge" || op === "note";
-}
-
-/**
- * The equivalent at format level 1, where an unchanged write does not advance the version and the
- * result of a request is not cached.
- */
-export function withoutNewer(operations: readonly Operation[]): readonly Operation[] {
-  return operations.flatMap((one): Operation[] => {
-    if (one.op === "touch_node") return [{ ...one, op: "patch_node", ...UNCHANGED }];
-    if (one.op === "touch_edge") return [{ ...one, op: "patch_edge", ...UNCHANGED }];
-    return one.op === "note" ? [] : [one];
-  });
-}
 
 function createNode({ id, labels, properties }: NodeValue): Operation {
   return { op: "put_node", id, labels, properties: toStoredMap(properties), if: ABSENT };

@@ -6,7 +6,7 @@ import type { SqlClient } from "./session-context.js";
 import type { SqlSession } from "./sql-session.js";
 
 export interface NumericConversionDeps extends RuntimeDeps {
-  /** Whether this node leads, and has a table to convert at its format level. */
+  /** Whether this node leads, and has a table to convert. */
   isDue(): boolean;
   openSession(client: SqlClient): Pick<SqlSession, "startStatement" | "write" | "close">;
 }
@@ -26,7 +26,7 @@ export const CONVERSION_STATEMENT: SqlStatement = {
   parameters: [],
 };
 
-/** Converts stored `numeric` values on the leader, once the format level allows it. */
+/** Converts stored `numeric` values on the leader. */
 export class NumericConversion {
   readonly #deps: NumericConversionDeps;
   #cancel: Cancel | undefined;

@@ -18,7 +18,7 @@ import { StatementCache } from "./statements.js";
 
 export interface OpenSqlParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader" | "leaderId" | "onEvent">;
-  readonly service: Pick<Service, "writeRows" | "requireTables"> & NoticeSource;
+  readonly service: Pick<Service, "writeRows"> & NoticeSource;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
   readonly workers: QueryPool;
@@ -73,7 +73,6 @@ export function openSql(parts: OpenSqlParts): Sql {
     parsed: new StatementCache(),
     hasTables: replicator.mode() !== "multi_region" || storage.regions === undefined,
     replicate: (command, claim) => service.writeRows(command, { claim }),
-    requireTables: () => service.requireTables(),
     nextId: () => {
       lastId += 1;
       return lastId;

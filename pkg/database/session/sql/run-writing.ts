@@ -1,5 +1,4 @@
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
-import { FEATURE_LEVELS, isFeatureEnabled } from "../../../storage/apply/format-level.js";
 import { STORAGE_LIMITS } from "../../../storage/limits.js";
 import {
   type Cell,
@@ -139,17 +138,7 @@ function ddlContextOf(
   const source = sourceOf(view);
   const changes = new WriteSetBuilder(source, view.memory, STORAGE_LIMITS);
   const { context } = parameterTypes({ text, types: [] });
-  const deps = { relations, tables, schemas, context, source, changes, newKeyspace };
-  const level = view.reader.source.formatLevel();
-  const hasExtendedDdl = isFeatureEnabled("extendedDdl", level);
-  const requireExtendedDdl = (feature: string): void => {
-    if (hasExtendedDdl) return;
-    const message = `${feature} need format level ${FEATURE_LEVELS.extendedDdl}, and the data has level ${level}`;
-    throw new SqlError("0A000", message, {
-      hint: "upgrade all members, then run: nornicctl upgrade finish",
-    });
-  };
-  return { ...deps, hasExtendedDdl, requireExtendedDdl };
+  return { relations, tables, schemas, context, source, changes, newKeyspace };
 }
 
 function* streamRows({ reader }: View, sql: string, given: Given): Iterable<readonly Cell[]> {
@@ -162,7 +151,6 @@ function* streamRows({ reader }: View, sql: string, given: Given): Iterable<read
 }
 
 export const sourceOf = (view: View) => ({
-  hasExactNumerics: view.hasExactNumerics,
   query: (sql: string, given: Given): Iterable<readonly Cell[]> =>
     view.isInline ? view.reader.all(sql, given) : streamRows(view, sql, given),
   row: (space: string, key: string) => {

@@ -20,7 +20,7 @@ export interface SessionCallDeps {
   /** The transaction that owns transaction-level locks. */
   transaction(): Transaction;
   /** Called after each advisory lock that was granted. */
-  onLocked(scope: "session" | "transaction"): Promise<void>;
+  onLocked(scope: "session" | "transaction"): void;
   warn(message: string): void;
 }
 
@@ -126,7 +126,7 @@ export class SessionCalls {
         : await transaction().lock({ [lock.mode]: [lock.key] }, { ...options, isAdvisory: true });
     if (!isGranted) return false;
     if (call.scope === "transaction") this.#transactionLocks.add(callName(call));
-    await onLocked(call.scope);
+    onLocked(call.scope);
     return true;
   }
 

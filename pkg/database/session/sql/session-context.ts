@@ -32,7 +32,7 @@ export interface SqlSessionDeps {
   readonly inline: InlineHost;
   /** Absent if the node has no memory budget. */
   readonly connections?: Pick<ConnectionBudgets, "admitsTransaction"> | undefined;
-  readonly transactions: Pick<TransactionManager, "openSession" | "registry" | "isClusterWide">;
+  readonly transactions: Pick<TransactionManager, "openSession" | "registry">;
   readonly replicator: Pick<Replicator, "isLeader" | "leaderId">;
   readonly supply: Pick<NumberSupply, "of">;
   readonly parsed: StatementCache<ParsedText>;
@@ -42,8 +42,6 @@ export interface SqlSessionDeps {
   readonly timers: Timers;
   /** Commits row changes atomically. */
   replicate(command: RowCommand, claim: Parameters<Propose>[0]): Promise<Receipt>;
-  /** Rejects unless the format level has tables. In a new cluster, first waits for it. */
-  requireTables(): Promise<void>;
   /** Returns a number that is unique on this node, for a cursor or a transaction. */
   nextId(): number;
 }
@@ -78,9 +76,6 @@ export interface SqlWarning {
   readonly hint?: string | undefined;
 }
 
-/** What needs format level 4 to hold across nodes. */
-export type Guarantee = "locks" | "serializable";
-
 export interface SessionContext {
   readonly deps: SqlSessionDeps;
   readonly client: SqlClient;
@@ -89,8 +84,6 @@ export interface SessionContext {
   /** A read barrier that a cancel request interrupts. */
   barrier(level: ReadLevel): Promise<Position>;
   warn(warning: SqlWarning): void;
-  /** Warns, once per session, if the guarantee holds only among this node's transactions. */
-  warnIfNodeLocal(guarantee: Guarantee): Promise<void>;
   /** Called after a commit that sent notifications. */
   onNotified(receipt: Receipt): void;
 }

@@ -159,7 +159,7 @@ export class SqlHost {
   hasTablesToConvert(): boolean {
     const view = this.#snapshots.enter(undefined);
     try {
-      return view.hasExactNumerics && this.#catalogs.of(view.reader).tables.some(needsConversion);
+      return this.#catalogs.of(view.reader).tables.some(needsConversion);
     } finally {
       this.#snapshots.leave(view);
     }

@@ -17,7 +17,6 @@ import { SQL_LIMITS } from "./limits.js";
 import { OpenResults } from "./open-results.js";
 import type { SqlArguments, SqlBegun, SqlStatement, SqlWriting } from "./protocol.js";
 import type {
-  Guarantee,
   ParsedText,
   SessionContext,
   SqlClient,
@@ -35,7 +34,6 @@ export class SqlSession {
   readonly #session: Session;
   readonly #context: SessionContext;
   readonly #onClose: () => void;
-  readonly #warned = new Set<string>();
   #warnings: SqlWarning[] = [];
   #block: TransactionBlock | undefined;
   #notified: Position | undefined;
@@ -61,7 +59,6 @@ export class SqlSession {
       results: new OpenResults((work) => this.#use(work)),
       barrier: (level) => this.#barrier(level),
       warn: (warning) => void this.#warnings.push(warning),
-      warnIfNodeLocal: (guarantee) => this.#warnIfNodeLocal(guarantee),
       onNotified: (receipt) => {
         this.#notified = receipt;
       },
@@ -170,9 +167,7 @@ export class SqlSession {
       action.kind === "write" &&
       ["create-table", "create-schema", "create-sequence"].includes(action.what);
     if (isCreate && !this.#deps.hasTables) throw tablesUnsupported();
-    const write = () => this.#run(statement, settings).write(given);
-    // A new cluster raises its format level in one step. A definition must be made at the final one.
-    return this.#use(isCreate ? () => this.#deps.requireTables().then(write) : write);
+    return this.#use(() => this.#run(statement, settings).write(given));
   }
 
   /** `LOCK TABLE`, in a transaction block. */
@@ -196,9 +191,8 @@ export class SqlSession {
   }
 
   /** The rest of the transaction reads the snapshot of its next statement. */
-  async keepSnapshot(isolation: FixedSnapshot): Promise<void> {
+  keepSnapshot(isolation: FixedSnapshot): void {
     this.#inBlock().fixed = isolation;
-    if (isolation.isSerializable) await this.#warnIfNodeLocal("serializable");
   }
 
   /** Ends the transaction, whether or not it succeeds. Its locks are free on return. */
@@ -314,17 +308,6 @@ export class SqlSession {
       this.#interruptBarrier = reject;
       this.#session.snapshot(level).then(resolve, reject);
     });
-  }
-
-  async #warnIfNodeLocal(guarantee: Guarantee): Promise<void> {
-    if (this.#warned.has(guarantee) || (await this.#deps.transactions.isClusterWide())) return;
-    this.#warned.add(guarantee);
-    const message =
-      guarantee === "serializable"
-        ? "SERIALIZABLE needs format level 4: transactions run under snapshot isolation (REPEATABLE READ)"
-        : "locks exclude only the transactions of this node below format level 4";
-    const hint = "upgrade all members, then run: nornicctl upgrade finish";
-    this.#warnings.push({ code: "01000", message, hint });
   }
 }
 

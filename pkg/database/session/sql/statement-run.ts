@@ -175,8 +175,6 @@ export class StatementRun {
       }
       block?.acceptWrites(cursor, result);
       if (receipt !== undefined && result.hasNotices) this.#context.onNotified(receipt);
-      if (block !== undefined && this.#isLockingRead())
-        await this.#context.warnIfNodeLocal("locks");
       return execution.executed;
     } finally {
       this.#releaseCommand();
@@ -194,9 +192,9 @@ export class StatementRun {
 
   /** Skips the read barrier if the statement's profile expects that to succeed. */
   async #writeAutocommit(given: SqlArguments): Promise<Written> {
-    const { inline, replicator, transactions } = this.#context.deps;
+    const { inline, replicator } = this.#context.deps;
     const profile = replicator.isLeader() ? this.#profile : undefined;
-    const isSpeculative = profile?.speculates && (await transactions.isClusterWide());
+    const isSpeculative = profile?.speculates;
     while (isSpeculative && inline.mustYield) await inline.nextTurn();
     const first = isSpeculative ? this.#speculate(given) : undefined;
     if (isSpeculative && first === undefined) profile.onSpeculated(false);
@@ -330,7 +328,6 @@ export class StatementRun {
         locked.add(table);
       }
     }
-    await this.#context.warnIfNodeLocal("locks");
   }
 
   #toStatement<T>(
@@ -456,7 +453,7 @@ export class StatementRun {
   }
 
   #newCalls(): SessionCalls {
-    const { session, deps, client, warn, warnIfNodeLocal } = this.#context;
+    const { session, deps, client, warn } = this.#context;
     return new SessionCalls({
       session,
       registry: deps.transactions.registry,
@@ -465,7 +462,6 @@ export class StatementRun {
       transaction: () => this.#transaction(),
       onLocked: (scope) => {
         if (scope === "transaction" && this.#block !== undefined) this.#block.needsLocks = true;
-        return warnIfNodeLocal("locks");
       },
       warn: (message) => warn({ code: "01000", message }),
     });

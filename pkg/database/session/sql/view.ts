@@ -1,7 +1,6 @@
 import type { QueryMemory } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Clock, Random } from "../../../runtime/index.js";
-import { isFeatureEnabled } from "../../../storage/apply/format-level.js";
 import {
   type ConnectionBudgets,
   withConnectionMemory,
@@ -128,10 +127,6 @@ export class View {
     this.#guard?.check(this.#enteredMs);
     this.#checkpoint?.(chars);
   };
-
-  get hasExactNumerics(): boolean {
-    return isFeatureEnabled("exactNumerics", this.reader.source.formatLevel());
-  }
 
   /** Counts an encoded row that stays buffered. */
   holdMessage(message: Buffer): Buffer {

@@ -110,7 +110,7 @@ function encodeAll(cells: readonly Cell[], column: TableColumn): EncodedValue[] 
     if (cell === null) continue;
     if (typeof cell === "bigint" || !isInteger(type)) {
       if (typeof cell === "number" && !isNumber(type)) return undefined;
-      encoded.push(keyPart(encodeValue(cell, exact, true)));
+      encoded.push(keyPart(encodeValue(cell, exact)));
     } else if (Number.isInteger(cell)) encoded.push(String(BigInt(cell as number)));
   }
   return encoded;

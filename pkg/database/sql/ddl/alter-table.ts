@@ -251,7 +251,7 @@ function withMissingValue(
   // Evaluate only the new column's default: other defaults could advance sequences.
   const { defaults } = checkExpressions({ ...table, columns: [column], checks: [] }, ddl);
   const [cells] = ddl.source.query(defaults, {});
-  const missingValue = encodeValue(cells?.[0] ?? null, column, ddl.source.hasExactNumerics);
+  const missingValue = encodeValue(cells?.[0] ?? null, column);
   return missingValue === ENCODED_NULL ? column : { ...column, missingValue };
 }
 

@@ -46,10 +46,10 @@ export function defineColumnSequence(
   const spec: SequenceSpec = identity?.kind === "identity" ? identity.options : {};
   if (identity !== undefined) sequenceType(column.type, "identity column");
   const isTaken = (name: string) => isNameTaken(storedName(table.schema, name), ddl);
-  const hasOwnName = spec.name !== undefined || ddl.hasExtendedDdl;
-  const name = hasOwnName
-    ? storedName(table.schema, spec.name ?? generatedName(table, [columnName], "seq", isTaken))
-    : implicit.name;
+  const name = storedName(
+    table.schema,
+    spec.name ?? generatedName(table, [columnName], "seq", isTaken),
+  );
   if (spec.name !== undefined) checkNameIsFree(name, identity?.position ?? 1, ddl);
   const options = withOptions(implicit.options, spec, true);
   const isImplicit =
@@ -72,8 +72,7 @@ export function updateOwnedSequences(
   for (const sequence of ownedSequences(before, ddl)) {
     const now = kept.find(({ id }) => id === sequence.id);
     if (now === undefined) removeSequence(sequence, isCascade, ddl);
-    else if (now.name !== sequence.name && ddl.hasExtendedDdl)
-      putSequence({ ...now, name: sequence.name }, ddl);
+    else if (now.name !== sequence.name) putSequence({ ...now, name: sequence.name }, ddl);
   }
 }
 

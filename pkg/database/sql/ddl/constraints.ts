@@ -33,8 +33,6 @@ export interface ConstraintContext {
   readonly current: (name: string, position: number) => TableDefinition;
   /** Whether a relation in the table's schema, other than its own indexes, has this name. */
   readonly isNameTaken: (table: TableDefinition, name: string) => boolean;
-  /** @throws SqlError if the format level is too low for definitions that older versions misread */
-  readonly requireExtendedDdl: (feature: string) => void;
 }
 
 const SERIALS: Readonly<Record<string, string>> = {
@@ -136,7 +134,7 @@ export function withConstraint(
         name: nameOr([...constraint.columns, ...(constraint.included ?? [])], "key"),
         columns,
         ...includedColumns(table, constraint, position),
-        ...nullsOption(constraint, context),
+        ...nullsOption(constraint),
         storageName: newIndexStorageName(table),
       };
       const unique = { ...index, keyspace: context.newKeyspace("u"), isConstraint: true };
@@ -273,14 +271,8 @@ export const includedColumns = (
   position: number,
 ) => (included === undefined ? {} : { included: columnOrdinals(table, included, position) });
 
-export function nullsOption(
-  { areNullsEqual }: IndexOptions,
-  context: Pick<ConstraintContext, "requireExtendedDdl">,
-) {
-  if (!areNullsEqual) return {};
-  context.requireExtendedDdl("Indexes with NULLS NOT DISTINCT");
-  return { areNullsEqual };
-}
+export const nullsOption = ({ areNullsEqual }: IndexOptions) =>
+  areNullsEqual ? { areNullsEqual } : {};
 
 export function columnOrdinals(table: TableDefinition, names: readonly string[], position: number) {
   return names.map((name) => {

@@ -14,9 +14,7 @@ import {
 import { decodeDefinition } from "../tables/definition-codec.js";
 import type { ConstraintContext } from "./constraints.js";
 
-export interface DdlContext extends Pick<ConstraintContext, "newKeyspace" | "requireExtendedDdl"> {
-  /** Whether the format level allows stored sequences and computed index keys. */
-  readonly hasExtendedDdl: boolean;
+export interface DdlContext extends Pick<ConstraintContext, "newKeyspace"> {
   readonly relations: Catalog;
   readonly tables: readonly VersionedTable[];
   /** The user-defined schemas; `public` is not included. */
@@ -30,7 +28,6 @@ export interface DdlContext extends Pick<ConstraintContext, "newKeyspace" | "req
 export function constraintContext(ddl: DdlContext): ConstraintContext {
   return {
     newKeyspace: ddl.newKeyspace,
-    requireExtendedDdl: ddl.requireExtendedDdl,
     resolve: (path, own) => resolveName(path, ddl, own) ?? resolveOrThrow(path, ddl),
     current: (name, position) => currentTable(name, ddl, position),
     isNameTaken: (table, localName) => {

@@ -48,30 +48,6 @@ function codeOf(statement: string): unknown {
   }
 }
 
-it("SQ-20 below level 6, a value is stored as before or rejected", () => {
-  sql.run("CREATE TABLE t (n numeric, p numeric(30, 2), f float8, j jsonb, a numeric[])");
-  sql.run(`INSERT INTO t VALUES (0.1 + 0.2, 1 / 3.0, 1, '{"b": 1.50, "a": 1e2}', '{1.5,2}'),
-    (9223372036854775807, 1e25, '-0', null, null)`);
-  const [table] = stored("SELECT name FROM sqlite_schema WHERE name GLOB 'rows_t[0-9]*'");
-  expect(stored(`SELECT data FROM ${table}`)).toEqual([
-    '[0.3,0.33,1.0,"{\\"b\\":1.5,\\"a\\":100}","[1.5,2]"]',
-    "[9223372036854775807,1e+25,0.0,null,null]",
-  ]);
-  const lossy = [
-    "(n) VALUES (1 / 3.0)",
-    "(n) VALUES ('NaN')",
-    "(n) VALUES (1e400)",
-    "(p) VALUES (12345678901234567890)",
-    "(f) VALUES ('NaN')",
-    `(j) VALUES ('[9007199254740993]')`,
-    "(a) VALUES ('{1.123456789012345678}')",
-  ].map((rest) => `INSERT INTO t ${rest}`);
-  expect(lossy.map(codeOf)).toEqual(lossy.map(() => "0A000"));
-  expect(sql.convertNumerics()?.table).toBeUndefined();
-  sql.raiseLevel(6);
-  expect(lossy.map(codeOf)).toEqual(lossy.map(() => ""));
-});
-
 it("an index declares a collation only from level 6 on", () => {
   const command = { rows: [{ space: "look_ups", key: "t_1", data: '["t","0 rtrim"]' }] };
   expect(() => sql.replicate(command)).toThrow("rows[0] is no look-up");

@@ -44,7 +44,7 @@ export const needsConversion = ({ view, columns }: TableDefinition): boolean =>
 
 /** Adds the next step of the conversion to the context's write set. */
 export function convertNumerics(ddl: DdlContext): ConversionStep {
-  const tables = ddl.source.hasExactNumerics ? ddl.tables.filter(needsConversion) : [];
+  const tables = ddl.tables.filter(needsConversion);
   const started = tables.find(({ convertedUpTo }) => convertedUpTo !== undefined);
   if (started !== undefined) return convertRows(started, ddl);
   const duplicates: Collision[] = [];

@@ -54,13 +54,11 @@ export function createIndex(command: Of<"create-index">, ddl: DdlContext): void 
     ...(where === null ? {} : { where }),
   };
   checkNameIsFree(storedName(table.schema, name), position, ddl);
-  if (index.columns.length === 0) ddl.requireExtendedDdl("Indexes on expressions");
   if (!isUnique) {
     checkIndexExpressions(table, index, ddl);
     putTable(table, { ...table, indexes: [...table.indexes, index] }, ddl.changes);
     return;
   }
-  if (where !== null) ddl.requireExtendedDdl("Partial unique indexes");
   if (!isPlainIndex(index) && table.columns.some(isInexactNumeric))
     throw new SqlError("55006", `the numeric values of table "${table.name}" are being converted`, {
       hint: "create the index when the conversion to format level 6 has finished",
@@ -68,7 +66,7 @@ export function createIndex(command: Of<"create-index">, ddl: DdlContext): void 
   for (const ordinal of index.columns) checkKeyColumn(table.columns[ordinal] as TableColumn);
   const unique = {
     ...index,
-    ...nullsOption(command, ddl),
+    ...nullsOption(command),
     keyspace: ddl.newKeyspace("u"),
     isConstraint: false,
   };

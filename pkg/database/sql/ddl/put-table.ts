@@ -45,7 +45,7 @@ export function putTable(
   given: TableDefinition | undefined,
   changes: WriteSetBuilder,
 ): void {
-  const after = given && changes.hasExactNumerics ? withExactNumerics(before, given) : given;
+  const after = given && withExactNumerics(before, given);
   const previous = before === undefined ? new Map<string, string>() : storageDefinitions(before);
   const next = after === undefined ? new Map<string, string>() : storageDefinitions(after);
   for (const name of previous.keys())

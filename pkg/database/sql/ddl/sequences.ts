@@ -45,7 +45,6 @@ export function putSequence(
   { name, schema, id, options, definition }: Stored,
   ddl: DdlContext,
 ): void {
-  ddl.requireExtendedDdl("Sequences with their own name or options");
   const stored = {
     ...(definition ?? schemaDefinition("")),
     name,

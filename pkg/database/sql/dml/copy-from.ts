@@ -152,7 +152,7 @@ export class CopyFrom {
       const field = fields[at] ?? null;
       if (field === null) continue;
       try {
-        encodeValue(fromText(field, column.type, this.#text), column, true);
+        encodeValue(fromText(field, column.type, this.#text), column);
       } catch (error) {
         if (!(error instanceof SqlError)) throw error;
         const shown =

@@ -181,14 +181,13 @@ class DmlExecutor {
 
   #set(before: Row, ordinals: readonly number[], cells: readonly Cell[]): Row {
     const { columns } = this.#table;
-    const { hasExactNumerics } = this.#context.source;
     const row = columns.map((_, ordinal) => before[ordinal] ?? ENCODED_NULL);
     for (const [index, ordinal] of ordinals.entries()) {
       const column = columns[ordinal];
       if (column === undefined) continue;
       const cell = cells[index] ?? null;
       if (typeof cell === "string") checkNoNul(cell, column);
-      row[ordinal] = encodeValue(cell, column, hasExactNumerics);
+      row[ordinal] = encodeValue(cell, column);
     }
     return row;
   }

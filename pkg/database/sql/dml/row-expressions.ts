@@ -91,7 +91,7 @@ export class RowExpressions {
     return indexKeysOf(index).map(({ value }, at) => {
       if (typeof value === "number") return row[value] ?? ENCODED_NULL;
       const column = { ...query.columns[at], modifiers: [], isNotNull: false, default: null };
-      return encodeValue(cells[at] ?? null, column as TableColumn, true);
+      return encodeValue(cells[at] ?? null, column as TableColumn);
     });
   }
 

@@ -238,7 +238,6 @@ export class RowWriter {
       changed[ordinal] = recodeValue(
         next?.[parentColumns[at] as number] ?? ENCODED_NULL,
         table.columns[ordinal] as TableColumn,
-        this.#context.changes.hasExactNumerics,
       );
     checkNotNull(table, changed);
     const violated = this.expressions.violatedCheck(table, changed);

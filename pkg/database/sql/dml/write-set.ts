@@ -11,8 +11,6 @@ export interface VersionedRow {
 
 /** Read access to the snapshot, overlaid with the transaction's own writes. */
 export interface RowSource {
-  /** Whether the snapshot's format level stores `numeric` and JSON numbers exactly. */
-  readonly hasExactNumerics: boolean;
   query(
     sql: string,
     parameters: Readonly<Record<string, unknown>>,
@@ -135,10 +133,6 @@ export class WriteSetBuilder {
     this.#source = source;
     this.memory = memory;
     this.#limits = limits;
-  }
-
-  get hasExactNumerics(): boolean {
-    return this.#source.hasExactNumerics;
   }
 
   /** @throws SqlError `54000` if no commit can write so many rows, or characters of row data */

@@ -1,9 +1,9 @@
 import { SqlError, unsupported } from "../errors.js";
 import { type Cell, floatJson, type Item, isList, unpackItems } from "../types/arrays.js";
 import { withoutPadding } from "../types/characters.js";
-import { isInfinite, isInfiniteDate, roundMicros, roundTimestamp } from "../types/datetime.js";
+import { roundMicros, roundTimestamp } from "../types/datetime.js";
 import { fitNumeric } from "../types/decimal.js";
-import { documentKey, toJsonb } from "../types/json.js";
+import { toJsonb } from "../types/json.js";
 import { checkInteger } from "../types/numbers.js";
 import { type NumericCell, numericText } from "../types/numeric.js";
 import { elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
@@ -12,7 +12,6 @@ import {
   decodeExact,
   EXACT_JSONB_PREFIX,
   encodeExact,
-  encodeInexact,
   fullNumeric,
   numericKey,
 } from "./stored-numeric.js";
@@ -61,21 +60,20 @@ export const rowKeyOfEntry = (data: string): string => (JSON.parse(data) as read
 
 /**
  * Encodes a value for a column.
- * @param isExact - whether the format level has exact numerics
- * @throws SqlError if the value is out of range or too long, or if the format level cannot store it
+ * @throws SqlError if the value is out of range or too long
  */
-export function encodeValue(cell: Cell, column: TableColumn, isExact: boolean): EncodedValue {
+export function encodeValue(cell: Cell, column: TableColumn): EncodedValue {
   if (cell === null) return ENCODED_NULL;
   const { type } = column;
   if (cell instanceof Uint8Array) return `"${Buffer.from(cell).toString("hex")}"`;
-  if (type === "numeric") return encodeNumeric(cell as NumericCell, column, isExact);
-  if (type === "float4" || type === "float8") return encodeFloat(Number(cell), column, isExact);
-  if (typeof cell === "string") return JSON.stringify(storedString(cell, column, isExact));
+  if (type === "numeric") return encodeNumeric(cell as NumericCell, column);
+  if (type === "float4" || type === "float8") return encodeFloat(Number(cell), column);
+  if (typeof cell === "string") return JSON.stringify(storedString(cell, column));
   if (type === "int2" || type === "int4" || type === "int8")
     return String(checkInteger(cell, type));
   if (typeof cell !== "bigint")
     throw new SqlError("22003", `${typeInfo(type).displayName} out of range`);
-  return String(storedInteger(cell, column, isExact));
+  return String(storedInteger(cell, column));
 }
 
 const NUL_ESCAPE = /(?<!\\)(?:\\\\)*\\u0000/;
@@ -96,38 +94,21 @@ export function checkNoNul(text: string, { name, type }: TableColumn): void {
 }
 
 /** Encodes the value of a referenced column for a referencing column, whose scale may differ. */
-export function recodeValue(
-  encoded: EncodedValue,
-  column: TableColumn,
-  isExact: boolean,
-): EncodedValue {
-  if (column.type !== "numeric" || encoded === ENCODED_NULL || !isExact) return encoded;
-  return encodeNumeric(decodeExact(encoded) ?? fullNumeric(encoded, 0), column, isExact);
+export function recodeValue(encoded: EncodedValue, column: TableColumn): EncodedValue {
+  if (column.type !== "numeric" || encoded === ENCODED_NULL) return encoded;
+  return encodeNumeric(decodeExact(encoded) ?? fullNumeric(encoded, 0), column);
 }
 
-function storedString(text: string, column: TableColumn, isExact: boolean): string {
+function storedString(text: string, column: TableColumn): string {
   const { type, modifiers } = column;
   if (type === "varchar") return limitLength(text, modifiers[0], type);
   if (type === "bpchar") return withoutPadding(limitLength(text, modifiers[0], type));
-  if (type === "jsonb")
-    return isExact ? EXACT_JSONB_PREFIX + toJsonb(text) : inexactJsonb(text, column);
+  if (type === "jsonb") return EXACT_JSONB_PREFIX + toJsonb(text);
   if (!/^(numeric|float[48])\[/.test(type)) return text;
   const element = { ...column, type: elementOf(type) };
   const encode = (item: Item): string =>
-    isList(item) ? `[${item.map(encode).join(",")}]` : encodeValue(item, element, isExact);
+    isList(item) ? `[${item.map(encode).join(",")}]` : encodeValue(item, element);
   return encode(unpackItems(text, element.type));
-}
-
-function inexactJsonb(json: string, column: TableColumn): string {
-  const rounded = JSON.stringify(JSON.parse(json));
-  if (documentKey(rounded) === documentKey(json)) return rounded;
-  throw needsExactNumerics("a JSON number that a double cannot hold", column);
-}
-
-function needsExactNumerics(what: string, { name }: TableColumn): SqlError {
-  const message = `storing ${what} in column "${name}" needs format level 6; nothing was written`;
-  const hint = "round the value, or upgrade all members and run: nornicctl upgrade finish";
-  return new SqlError("0A000", message, { hint, column: name });
 }
 
 /** As in PostgreSQL, only excess trailing spaces are truncated silently. */
@@ -142,33 +123,24 @@ function limitLength(text: string, lengthMax: number | undefined, type: SqlType)
   );
 }
 
-function storedInteger(value: bigint, column: TableColumn, isExact: boolean): bigint {
+function storedInteger(value: bigint, column: TableColumn): bigint {
   const {
     type,
     modifiers: [digits],
   } = column;
   const isTimestamp = type === "timestamp" || type === "timestamptz";
-  // Earlier releases would show an infinite value as a date in the far future.
-  if (!isExact && (isTimestamp ? isInfinite(value) : type === "date" && isInfiniteDate(value)))
-    throw needsExactNumerics("infinity", column);
   if (digits === undefined) return value;
   return isTimestamp ? roundTimestamp(value, digits) : roundMicros(value, digits);
 }
 
-function encodeNumeric(cell: NumericCell, column: TableColumn, isExact: boolean): EncodedValue {
+function encodeNumeric(cell: NumericCell, column: TableColumn): EncodedValue {
   const [precision, scale = 0] = column.modifiers;
   const value = precision === undefined ? cell : fitNumeric(cell, precision, scale);
-  const encoded = isExact ? encodeExact(value) : encodeInexact(value);
-  if (encoded !== undefined) return encoded;
-  throw needsExactNumerics(`the numeric ${numericText(value).slice(0, 100)}`, column);
+  return encodeExact(value);
 }
 
-function encodeFloat(value: number, column: TableColumn, isExact: boolean): EncodedValue {
-  if (Number.isNaN(value)) {
-    if (isExact) return '"NaN"';
-    throw needsExactNumerics("NaN", column);
-  }
-  if (value === 0 && !isExact) return "0.0";
+function encodeFloat(value: number, column: TableColumn): EncodedValue {
+  if (Number.isNaN(value)) return '"NaN"';
   return floatJson(column.type === "float4" ? Math.fround(value) : value);
 }
 

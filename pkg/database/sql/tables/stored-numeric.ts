@@ -10,7 +10,6 @@ import {
   isFiniteNumeric,
   NAN,
   type NumericCell,
-  numericOfInteger,
   numericToDouble,
   numericToInt8,
   parseNumeric,
@@ -73,15 +72,6 @@ export const shownNumeric = (stored: bigint | number | string, scale: number): N
 /** The value with all digits of the JSON number. */
 export const fullNumeric = (encoded: string, scale: number): NumericCell =>
   atLeastScale(String(toNumber(encoded)), scale);
-
-/** The encoding before format level 6; undefined if it would read back as another value. */
-export function encodeInexact(cell: NumericCell): string | undefined {
-  if (cell === NAN) return undefined;
-  const key = numericKey(cell);
-  const number = toNumber(key);
-  const shown = typeof number === "bigint" ? numericOfInteger(number) : shownNumeric(number, 0);
-  return shown === cell.trimEnd() ? key : undefined;
-}
 
 function storedItems(json: string): readonly Item[] {
   return jsonMembers(json).map(([, source]) => {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodeInexact, numericKey, shownNumeric } from "../tables/stored-numeric.js";
+import { numericKey, shownNumeric } from "../tables/stored-numeric.js";
 import { fromBinary, toBinary } from "./binary.js";
 import { add, divide, modulo, multiply, roundNumeric, subtract, toNumeric } from "./decimal.js";
 import { numericText, parseNumeric } from "./numeric.js";
@@ -99,11 +99,11 @@ describe("numeric", () => {
     fc.assert(check, RUNS);
   });
 
-  it("gives a short fraction the key and the encoding that released versions give it", () => {
+  it("gives a short fraction the key that released versions give it", () => {
     const fractions = fc.double({ noNaN: true }).map((one) => Number(one.toPrecision(15)));
     const check = fc.property(fractions, (double) => {
       fc.pre(Number.isFinite(double) && (!Number.isInteger(double) || Math.abs(double) >= 1e21));
-      expect(encodeInexact(shownNumeric(double, 0))).toBe(String(double));
+      expect(numericKey(shownNumeric(double, 0))).toBe(String(double));
     });
     fc.assert(check, RUNS);
   });

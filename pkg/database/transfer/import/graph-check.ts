@@ -1,7 +1,8 @@
 import { createHash, hash } from "node:crypto";
 import { sh } from "../../../base/shell.js";
 import { ReplicationError } from "../../../replication/errors.js";
-import { inspectOperations } from "../../../storage/graph/validate.js";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
+import { validateOperations } from "../../../storage/graph/validate.js";
 import { shown } from "../errors.js";
 import { KeySet } from "../key-set.js";
 import type { BadRow } from "../options.js";
@@ -319,7 +320,7 @@ function problemOf(records: readonly EntityRecord[]): string | undefined {
   const anonymous = puts.filter(({ id }) => id === NO_ID);
   for (const put of anonymous) put.id = "?";
   try {
-    if (puts.length > 0) inspectOperations(puts);
+    if (puts.length > 0) validateOperations(puts, LEVEL_FLOOR);
     return undefined;
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;

@@ -1,8 +1,9 @@
 import { ReplicationError } from "../../../replication/errors.js";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
 import { canonicalText, labelsText } from "../../../storage/canonical.js";
 import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.js";
 import { edgeRecord, nodeRecord } from "../../../storage/graph/records.js";
-import { inspectOperations } from "../../../storage/graph/validate.js";
+import { validateOperations } from "../../../storage/graph/validate.js";
 import { definitionOf } from "../../../storage/index/definitions.js";
 import { type EntityRecord, membershipOf } from "../../../storage/index/membership.js";
 import { missingMessage, wrongTypeMessage } from "../../../storage/index/violation-messages.js";
@@ -72,7 +73,7 @@ export class OfflineStore implements GraphWriter {
   }
 
   #define(operation: Operation): void {
-    const [valid] = inspectOperations([withStoredNames(operation, true)]).operations;
+    const [valid] = validateOperations([withStoredNames(operation, true)], LEVEL_FLOOR);
     const outcome = this.#builder.define(valid as Operation);
     if (!outcome.ok) throw refusal(outcome.code, outcome.message);
   }

@@ -205,10 +205,10 @@ export class LockOwner implements LeaseHolder {
   }
 
   #name(): OwnerName {
-    const { lease, service } = this.#deps;
+    const { lease } = this.#deps;
     if (this.#number === undefined) {
       this.#number = lease.nextOwner();
-      if (service.isClusterWide) lease.add(this.#number, this);
+      lease.add(this.#number, this);
     }
     return { lease: lease.id, owner: this.#number, term: this.#term };
   }

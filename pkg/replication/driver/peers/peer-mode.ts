@@ -220,9 +220,10 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.initialLevel = new InitialLevel({
       ...this.founding(),
       clock,
+      logger: deps.logger,
       waitMs: Math.min(FIRST_WRITE_WAIT_MS, timing.retryMs / 4),
       format: () => deps.level?.current,
-      raise: (level, rules) => this.upgrade.raise(level, rules),
+      raise: (...entry) => this.upgrade.raise(...entry),
     });
     this.upgrade = new Upgrade({
       initial: this.initialLevel,
@@ -457,6 +458,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
         return lead !== null && hard.commit >= lead.readyIndex ? hard.term : null;
       },
       isNew: () => isNewLog(this.#deps.log),
+      isCaughtUp: () => this.host.applied().index >= (this.host.state().lead?.readyIndex ?? 0),
       sources: () =>
         this.otherMembers().map((name) => ({
           name,
@@ -659,7 +661,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     }
     const leader = this.leader();
     const isRemote = leader !== null && leader !== this.#deps.own.id;
-    const toLeader = isRemote ? () => this.#callOrThrow(leader, command) : undefined;
+    const toLeader = isRemote ? (sent: AdminCommand) => this.#callOrThrow(leader, sent) : undefined;
     return this.upgrade.begin(action, toLeader, args);
   }
 

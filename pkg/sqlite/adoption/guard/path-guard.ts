@@ -21,9 +21,6 @@ import {
   removeKeptJournals,
 } from "./guard-file.js";
 
-/** 0.7.0 would take a guard file for a corrupt database. */
-export const GUARD_LEVEL = 12;
-
 /** Beside a file that 0.7.0 has adopted. Its users were also told to create it, to keep the cluster's data. */
 export const markerOf = (file: string): string => `${file}.adopted`;
 
@@ -35,7 +32,6 @@ export interface PathGuardDeps {
   readonly isSupervised: boolean;
   readonly hasBackup: boolean;
   readonly logger: Logger;
-  level(): number;
   hasTables(): boolean;
 }
 
@@ -62,7 +58,7 @@ export class PathGuard {
   }
 
   get mayGuard(): boolean {
-    return !this.#deps.isTrial && this.#deps.level() >= GUARD_LEVEL;
+    return !this.#deps.isTrial;
   }
 
   /** No log entry can change what belongs at the path. */

@@ -113,17 +113,16 @@ export function onExecuted(
 
 /**
  * Passes on writes that the replication protocol is expected to refuse, because it knows the cause.
- * If it accepts one after all, that entry is stale. Below format level 9 it takes effect.
+ * If it accepts one after all, that entry is stale.
  */
 export function appendUnexecuted(step: GateStep, writes: readonly Queued[]): void {
   if (writes.length === 0) return;
-  const isDisarmed = (one: Queued): boolean => step.executesFirst && isCommand(one);
   const payloads = writes.map((one) => {
     const { payload } = one.write;
-    if (!isDisarmed(one)) return payload;
+    if (!isCommand(one)) return payload;
     return withoutEffect(payload, NOT_EXECUTED, decodeEnvelope(payload).data);
   });
-  append(step, writes, payloads, { mayBeStale: writes.some(isDisarmed), needsTimestamps: true });
+  append(step, writes, payloads, { mayBeStale: writes.some(isCommand), needsTimestamps: true });
 }
 
 function append(

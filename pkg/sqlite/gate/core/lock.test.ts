@@ -383,12 +383,6 @@ describe("a local transaction", () => {
     return gate;
   }
 
-  it("runs on the leader below the format level that has them", () => {
-    const gate = new SteppedGate();
-    gate.allowsLocal = false;
-    expect(gate.begin("tx", { isLocal: true })).toEqual(["begin tx"]);
-  });
-
   it("can move to the leader's writer once, and sends statements only then", () => {
     const gate = granted();
     expect(gate.statement("tx")).toEqual(["tx: CONFLICT"]);

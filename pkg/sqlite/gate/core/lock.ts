@@ -25,7 +25,7 @@ export function grant(step: GateStep): void {
   invariant(isLogApplied(step), "a transaction begins on the applied log");
   state.waiters.delete(waiter.request.id);
   const { ticket, request, isRemote } = waiter;
-  const isLocal = step.allowsLocal && request.isLocal === true;
+  const isLocal = request.isLocal === true;
   state.holder = {
     isLocal,
     isYieldable: request.isYieldable === true,

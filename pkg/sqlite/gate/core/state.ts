@@ -213,10 +213,6 @@ export interface GateStep {
   readonly view: CoreView;
   readonly lastIndex: number;
   readonly appliedIndex: number;
-  /** False below format level 9, where writes are logged before they run. */
-  readonly executesFirst: boolean;
-  /** False below format level 12, where every transaction runs on the leader. */
-  readonly allowsLocal: boolean;
   /** See `StatementCounter.running`. */
   readonly runningStatement: number | undefined;
   readonly statements: { readonly isAbandoned: boolean; readonly isServing: boolean } | undefined;

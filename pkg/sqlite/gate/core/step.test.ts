@@ -57,21 +57,6 @@ describe("leadership", () => {
   });
 });
 
-describe("below format level 9", () => {
-  it("a write is logged unchanged", () => {
-    const gate = new SteppedGate();
-    gate.executesFirst = false;
-    expect(gate.admit("a")).toEqual(["append unexecuted a"]);
-    expect(gate.log).toEqual([command("a").payload]);
-  });
-
-  it("a write does not overtake work that the gate has accepted", () => {
-    const gate = locked();
-    gate.executesFirst = false;
-    expect(gate.admit("a")).toEqual([]);
-  });
-});
-
 describe("queued writes", () => {
   it("are passed on for refusal while the log of a read-only node does not advance", () => {
     const gate = executing("a");

@@ -94,7 +94,7 @@ function handle(step: GateStep, input: GateInput): void {
 function admit(step: GateStep, writes: readonly GatedWrite[]): void {
   const { state } = step;
   const arrived = writes.map((write) => toQueued(step, write, writes));
-  if (!leads(step.view) || (!step.executesFirst && isIdle(state))) {
+  if (!leads(step.view)) {
     appendUnexecuted(step, arrived);
     return;
   }

@@ -22,7 +22,6 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
       const store = new SqliteRegionStore(connection);
       store.selfRepairs = true;
       const rules = new RegionalRules(store, options, regionFile(connection, store));
-      store.format = rules;
       if (rules.region !== undefined) strategyOf(rules.region.settings, options.resolver);
       return {
         rules,

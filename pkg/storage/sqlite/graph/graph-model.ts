@@ -54,7 +54,6 @@ export const graphModel: SqliteModel<GraphRules> = {
     const store = new SqliteStore(connection);
     store.selfRepairs = true;
     const rules = new GraphRules(store, store.tableRows);
-    store.format = rules;
     return {
       rules,
       reload: () => store.reload(),

@@ -1,4 +1,3 @@
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../../apply/format-level.js";
 import type { EngineState } from "../../apply/state-engine.js";
 import { ReadCache } from "../../cache/read-cache.js";
 import { valueKeyOfText } from "../../canonical.js";
@@ -300,12 +299,6 @@ export class SqliteSource implements GraphSource {
     const sql = `SELECT node_id FROM index_entries WHERE index_id = ? AND value_key = ?
                  ORDER BY node_id ${limitedBy("?")}`;
     return this.#prepared(sql).pluck().all(index.id, key, limit) as string[];
-  }
-
-  formatLevel(): number {
-    const { state } = this;
-    if (state === undefined || state.position.index === 0) return LEVEL_NEWEST;
-    return state.level ?? LEVEL_FIRST;
   }
 
   #filled(name: string): ReadableEntries | undefined {

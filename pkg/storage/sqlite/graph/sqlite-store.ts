@@ -1,7 +1,6 @@
 import { invariant } from "../../../base/index.js";
 import { nameOfKey } from "../../../replication/ports/index.js";
 import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
-import { isFeatureEnabled, LEVEL_FIRST } from "../../apply/format-level.js";
 import { valueKey } from "../../canonical.js";
 import type { CheckEdges, CheckNodes } from "../../graph/graph.js";
 import type { GraphStore } from "../../graph/graph-rules.js";
@@ -42,7 +41,7 @@ import { KeyChangeWriter } from "./key-changes.js";
 import { KeyCounters } from "./key-counters.js";
 import { linkChecksum } from "./link-checksum.js";
 import { sealedProperties } from "./sealed-properties.js";
-import { PROPERTIES, storedProperties } from "./stored-properties.js";
+import { PROPERTIES } from "./stored-properties.js";
 import { labelKey, TokenWriter, typeKey } from "./tokens.js";
 
 const EDGE = `key, source, token, target, id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
@@ -78,8 +77,6 @@ interface StoredEdge extends EdgeRecord {
 export class SqliteStore implements GraphStore {
   /** Whether a corrupt record is repaired when read. Set only for the writer's store. */
   selfRepairs = false;
-  /** Holds the format level in effect. */
-  format: { readonly level: number } = { level: LEVEL_FIRST };
   /** Records that were repaired while commands were applied. */
   readonly repaired: string[] = [];
   readonly entries: IndexEntries;
@@ -374,10 +371,10 @@ export class SqliteStore implements GraphStore {
       this.#counters.onDelete();
     } else if (before === undefined) {
       if (this.#isLoading) this.#endKeys.set(id, key);
-      this.#addNode.add(key, id, after.labels, this.#encode(after), after.version, after.hash);
+      this.#addNode.add(key, id, after.labels, sealedProperties(after), after.version, after.hash);
     } else {
       const { labels, version, hash } = after;
-      const { changes } = this.#setNode.run(labels, this.#encode(after), version, hash, key);
+      const { changes } = this.#setNode.run(labels, sealedProperties(after), version, hash, key);
       invariant(changes === 1, "a node is updated through the key it was read with");
     }
   }
@@ -396,7 +393,7 @@ export class SqliteStore implements GraphStore {
     ) {
       // SQLite rewrites every index on a column in the SET list, even if the value is unchanged.
       const sql = "UPDATE edges SET properties = ?, version = ?, hash = ? WHERE key = ?";
-      this.#prepared(sql).run(this.#encode(after), after.version, after.hash, key);
+      this.#prepared(sql).run(sealedProperties(after), after.version, after.hash, key);
       return;
     }
     if (old !== undefined) {
@@ -408,14 +405,9 @@ export class SqliteStore implements GraphStore {
     if (after !== undefined) this.#addEdge(key, id, after);
   }
 
-  #encode(record: NodeRecord | EdgeRecord): string | Buffer {
-    const isSealed = isFeatureEnabled("packedVectors", this.format.level);
-    return isSealed ? sealedProperties(record) : storedProperties(record.properties);
-  }
-
   #addEdge(key: number, id: string, edge: ResolvedEdge): void {
     const { from, to, type, version, hash } = edge;
-    const properties = this.#encode(edge);
+    const properties = sealedProperties(edge);
     const source = edge.fromKey ?? this.#keyOrNew(from);
     const target = edge.toKey ?? this.#keyOrNew(to);
     const token = this.#tokens.add("type", type, 1);

@@ -67,7 +67,15 @@ export class ApplicationFiles {
     const { FileService } = await import("../../../files/service.js");
     const { sender } = node.connectionDeps;
     const pids = (): number[] => clients.list().map(({ pid }) => pid);
-    const service = await FileService.open({ settings, replicator, machine, sender, logger, pids });
+    const service = await FileService.open({
+      settings,
+      replicator,
+      machine,
+      sender,
+      floor: node.floor,
+      logger,
+      pids,
+    });
     ready.then(
       () => service.start(),
       () => {},

@@ -1,11 +1,7 @@
 import type { FlagStore, Freshness } from "../../../hrana/client-flags.js";
 import { delay } from "../../../runtime/index.js";
 import { readMetadata } from "../../../sqlite/file/metadata.js";
-import {
-  CLIENT_FLAGS_LEVEL,
-  type ClientFlags,
-  type FlagChanges,
-} from "../../../sqlite/format/client-flags.js";
+import type { ClientFlags, FlagChanges } from "../../../sqlite/format/client-flags.js";
 import type { SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
 
 /** The topics and their responses are a peer format. */
@@ -37,18 +33,14 @@ export class ReplicatedFlags implements FlagStore {
     return this.#readCached().catch(() => this.#readFile());
   }
 
-  async write(changes: FlagChanges): Promise<boolean> {
-    const { machine, replicator, clock, timers } = this.#deps;
-    // This node may not have applied the upgrade yet.
-    if (machine.format().level < CLIENT_FLAGS_LEVEL) await replicator.read("LEADER");
-    if (machine.format().level < CLIENT_FLAGS_LEVEL) return false;
+  async write(changes: FlagChanges): Promise<void> {
+    const { replicator, clock, timers } = this.#deps;
     await this.#commit(changes).finally(() => this.#invalidate());
-    if (replicator.mode() === "standalone") return true;
+    if (replicator.mode() === "standalone") return;
     const expiredMs = clock.monotonicMs() + CACHED_MS;
     const replies = await replicator.memberCalls.call(null, INVALIDATE, {}, CACHED_MS);
     if (!replies.every((one) => "value" in one))
       await delay(timers, Math.max(0, expiredMs - clock.monotonicMs()));
-    return true;
   }
 
   #invalidate(): void {

@@ -125,8 +125,7 @@ function placesOf(
   run: ExecutionState,
 ): readonly string[] | undefined {
   const { context, writeSet } = run;
-  if (elements.length < 2 || context.mergedId === undefined || context.mergeIdentity === "entity")
-    return undefined;
+  if (elements.length < 2 || context.mergedId === undefined) return undefined;
   const mark = writeSet.mark();
   try {
     const contents = elements.map(({ creation, contentOf }, at) => {

@@ -156,7 +156,7 @@ function* attempt(
   } catch (error) {
     if (error instanceof ChangeLimitError) {
       const cause = run.context.commitsBatches ? "batchAfterWrite" : "batchInTransaction";
-      throw new ChangeLimitError(error.changesMax, commits ? "batch" : cause, error.awaitsUpgrade);
+      throw new ChangeLimitError(error.changesMax, commits ? "batch" : cause);
     }
     if (!(error instanceof CypherError) || ENDS_STATEMENT.has(error.detail)) throw error;
     writeSet.undoTo(mark());
