@@ -266,6 +266,14 @@ describe("files of other programs", () => {
     ]);
   });
 
+  it.each(["le", "be"])("reads GraphML in UTF-16%s by its byte-order mark", async (order) => {
+    const xml = `\ufeff<?xml version="1.0" encoding="UTF-16"?>
+      <graphml><graph><node id="a" labels=":Grün"/></graph></graphml>`;
+    const bytes = Buffer.from(xml, "utf16le");
+    await node.graph.import(node.file("wide.graphml", order === "le" ? bytes : bytes.swap16()));
+    expect(await node.values("MATCH (a) RETURN labels(a)")).toEqual([["Grün"]]);
+  });
+
   it("reads GraphML with defaults, lists, drawing styles and repeated edge ids", async () => {
     const xml = `<?xml version="1.0" encoding="ISO-8859-1"?>
       <graphml xmlns:y="urn:y">
