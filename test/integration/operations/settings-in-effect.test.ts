@@ -60,7 +60,10 @@ async function relayTo(address: string) {
 async function leaderAndNewcomer(settings: Environment) {
   const cluster = await replicators("raft", ["a", "b", "c", "d"]);
   const alone = { NORNICDB_CLUSTER_RAFT_PEERS: `a:${cluster.address("a")}` };
-  const [a] = await cluster.startAll(["a"], { ...alone, ...settings });
+  // RA-63: a founder without peers adds members only after a restart without `bootstrap`.
+  const [founder] = await cluster.startAll(["a"], { ...alone, ...settings });
+  await founder.replicator.shutdown();
+  const [a] = await cluster.startAll(["a"], { ...alone, ...settings, ...JOINING });
   const relay = await relayTo(cluster.address("d"));
   const advertised = { NORNICDB_CLUSTER_ADVERTISE_ADDR: relay.address };
   const d = await cluster.start("d", { ...alone, ...JOINING, ...advertised });
