@@ -133,7 +133,7 @@ module.exports = {
         "Data goes through storage/sqlite or sqlite/file/connection; kernel-lock and trim-allocator open no data, and the example is an ordinary application.",
       from: {
         pathNot:
-          "^(pkg/storage/sqlite/|pkg/sqlite/(file/connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|examples/deploy/application/|test/)",
+          "^(pkg/storage/(sqlite|migrations)/|pkg/sqlite/(file/connection|.*test)|pkg/state-machine/sqlite-file/.*test|pkg/runtime/node/(kernel-lock|sqlite|trim-allocator)|examples/deploy/application/|test/)",
       },
       to: { path: "node_modules/better-sqlite3" },
     },

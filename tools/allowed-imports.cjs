@@ -42,8 +42,8 @@ module.exports = {
     "pkg/sqlite",
     BELOW_SQLITE,
     ["errors", "limits", "values", "blocking-port", "statement-counter"],
-    `format sql file api writer gate scan session replica adoption node remote listener orm
-      drivers`.split(/\s+/),
+    `format sql migrations file api writer gate scan session replica adoption node remote listener
+      orm drivers`.split(/\s+/),
   ),
   "pkg/files": "runtime runtime/node replication data-dir threads sqlite",
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
@@ -57,6 +57,7 @@ module.exports = {
   "pkg/storage/fulltext": "",
   "pkg/storage": `runtime ${PORTS} threads state-machine`,
   "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage`,
+  "pkg/storage/migrations": `runtime runtime/node ${PORTS} threads state-machine storage`,
   "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage`,
 
   // The database

@@ -10,9 +10,9 @@ import { type Awaitable, NO_POSITION } from "../base/index.js";
 import { type ContentCheck, isValidContent } from "../replication/ports/index.js";
 import { LEVEL_NEWEST } from "./apply/format-level.js";
 import type { Operation } from "./graph/graph.js";
+import { keepingLayout } from "./migrations/convert-store.js";
 import { openSqliteStorage } from "./open-sqlite-storage.js";
 import { openConnection } from "./sqlite/connection.js";
-import { keepingLayout } from "./sqlite/layout/convert-store.js";
 import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
 
 let folder: string;

@@ -123,10 +123,7 @@ export async function openHost(deps: OpenHostDeps): Promise<Host> {
       return toHost("ha_standby", await openHaMode(levelled, setup.ha, log));
     }
     if (setup.raft === undefined)
-      return toHost(
-        "standalone",
-        new StandaloneMode({ nodeId, log, level, clock: deps.system.clock, logger: deps.logger }),
-      );
+      return toHost("standalone", new StandaloneMode({ ...common, nodeId }));
     const { openRaftMode, openRegionMode } = await loadRaftMode();
     const { region, settings } = setup.raft;
     const name = settings.region === undefined ? "raft" : "multi_region";

@@ -49,7 +49,6 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   tail_salvaged: MODE,
   "problem writes_left_behind": MODE,
   "problem no_primary_region": "The cluster remains one Raft group until the conversion ends.",
-  "earlier-releases.ts const severity": "It passes on a warning of an older member.",
 
   // Regions and clocks
   region_unreachable: "Changes are retained for the region, or it later merges the state.",
@@ -85,6 +84,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   snapshot_source_failed: TRANSFER,
   snapshot_stage_failed: TRANSFER,
   "snapshot-receiver.ts const level": TRANSFER,
+  format_raised: "Earlier entries keep their rules, and the previous release still opens the data.",
   numeric_key_kept: "The key keeps its stored value.",
   numeric_key_duplicated: "The table keeps its stored values.",
 
@@ -335,7 +335,6 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   "problem files_unlisted": "A failover loses the files that no setting lists.",
   "files has no effect": "Without run, a failover loses the listed files too.",
   file_failed: "A commit succeeds although its file is not replicated.",
-  files_not_replicated: "Commits succeed while the format level allows no replicated files.",
   "problem files_behind": FILES,
   application_unreplicated: WRONG_FILE,
   "was written, but is not replicated": WRONG_FILE,

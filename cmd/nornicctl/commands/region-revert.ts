@@ -13,7 +13,10 @@ import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { inspectStore, type StoreInfo } from "../../../pkg/storage/inspect-store.js";
-import { copyRegionAsGraph, dropRegionTables } from "../../../pkg/storage/revert-region.js";
+import {
+  copyRegionAsGraph,
+  dropRegionTables,
+} from "../../../pkg/storage/migrations/revert-region.js";
 import { type LogView, readLog } from "../../../pkg/wal/index.js";
 import { EXIT } from "../../exit-codes.js";
 import { Failure } from "../failure.js";

@@ -24,7 +24,6 @@ export { parseSearchPath } from "./catalog/search-path.js";
 export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
 export { UnknownColumn } from "./compile/scope.js";
 export type { Column } from "./compile/typed.js";
-export { type ConversionStep, convertNumerics, needsConversion } from "./ddl/convert-numerics.js";
 export { executeDdl, isDdl } from "./ddl/execute.js";
 export { withPortableLiterals } from "./ddl/stored-literals.js";
 export { viewRelation } from "./ddl/views.js";
@@ -40,6 +39,11 @@ export { LabelSchema, type PropertyTypes, propertyTypesOf } from "./graph/label-
 export { propertyFunctions } from "./graph/property-functions.js";
 export { ColumnTooNarrow } from "./graph/property-types.js";
 export { graphViews } from "./graph/views.js";
+export {
+  type ConversionStep,
+  convertNumerics,
+  needsConversion,
+} from "./migrations/convert-numerics.js";
 export type {
   Command,
   CopyIn,

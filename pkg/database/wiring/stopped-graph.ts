@@ -4,7 +4,7 @@ import { NO_POSITION } from "../../base/index.js";
 import { type DataDirectories, databaseFile } from "../../data-dir/layout.js";
 import { type ContentCheck, nameOfKey } from "../../replication/ports/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
-import { keepingLayout } from "../../storage/sqlite/layout/convert-store.js";
+import { keepingLayout } from "../../storage/migrations/convert-store.js";
 import { isRegionFileError } from "../../storage/sqlite/schema.js";
 import type { OfflineAccess } from "../../wiring/kinds/state-kind.js";
 import { setAside as setFileAside } from "./open-storage.js";

@@ -10,7 +10,7 @@ import {
 import { SqliteRows } from "../sqlite/applied-rows.js";
 import type { Connection, Statement } from "../sqlite/connection.js";
 import { idSlices, rowSlices } from "../sqlite/integrity/table-slices.js";
-import { TEXT_KEY_LAYOUT } from "../sqlite/layout/versions.js";
+import { TEXT_KEY_LAYOUT } from "../sqlite/layout-versions.js";
 import type { Repaired, SqliteModel } from "../sqlite/model.js";
 import {
   type CatalogueRecord,

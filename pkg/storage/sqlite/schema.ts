@@ -11,7 +11,7 @@ import {
   encodeFormat,
   INTEGER_KEY_LAYOUT,
   type StoreFormat,
-} from "./layout/versions.js";
+} from "./layout-versions.js";
 import type { SqliteModel } from "./model.js";
 import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
 

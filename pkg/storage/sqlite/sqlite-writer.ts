@@ -30,6 +30,7 @@ import {
 } from "../apply/state-engine.js";
 import { changesFloor } from "../graph/queries.js";
 import { isCorruptionError, isSqliteCorruption } from "../integrity/corruption.js";
+import { openInCurrentLayout } from "../migrations/convert-store.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
 import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
@@ -42,8 +43,7 @@ import {
   selfRepairFile,
   selfRepairStore,
 } from "./integrity/self-repair.js";
-import { openInCurrentLayout } from "./layout/convert-store.js";
-import { INTEGER_KEY_LAYOUT } from "./layout/versions.js";
+import { INTEGER_KEY_LAYOUT } from "./layout-versions.js";
 import type { ModelStore, SqliteModel } from "./model.js";
 import {
   assertNothingStored,

@@ -6,11 +6,11 @@ import { Parser } from "pg-protocol/dist/parser.js";
 import { SERVICE_LIMITS } from "../../../pkg/admin/limits.js";
 import type { QueryMemory } from "../../../pkg/base/index.js";
 import { ChangeFeed } from "../../../pkg/database/service/change-feed.js";
+import { CONVERSION_STATEMENT } from "../../../pkg/database/session/migrations/numeric-conversion.js";
 import { fromFailure, unwrap } from "../../../pkg/database/session/sql/errors.js";
 import { InlineHost } from "../../../pkg/database/session/sql/inline-host.js";
 import { NoticeFeed } from "../../../pkg/database/session/sql/notice-feed.js";
 import { reservation } from "../../../pkg/database/session/sql/numbers.js";
-import { CONVERSION_STATEMENT } from "../../../pkg/database/session/sql/numeric-conversion.js";
 import type {
   OpenRequest,
   SequenceNeed,

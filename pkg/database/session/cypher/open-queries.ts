@@ -12,11 +12,11 @@ import {
   openBudgets,
   type SharedBudgets,
 } from "../memory-budgets.js";
+import { needsSchemaRepair, repairSchema } from "../migrations/schema-repair.js";
 import type { QueryPool } from "../query-pool.js";
 import { InlineRunner } from "./inline/inline-runner.js";
 import type { LocalHost } from "./local-host.js";
 import { Queries } from "./queries.js";
-import { needsSchemaRepair, repairSchema } from "./schema-repair.js";
 import { ThreadHost } from "./thread-host.js";
 import { vectorIndexes } from "./vector-preload.js";
 

@@ -18,6 +18,7 @@ import { GraphRules } from "../../graph/graph-rules.js";
 import { type IndexRecord, indexId } from "../../graph/records.js";
 import { WriteSet } from "../../graph/write-set.js";
 import type { DigestSums } from "../../integrity/digest-sums.js";
+import { markGuarded, toEntityWrites } from "../../migrations/entity-writes.js";
 import {
   evaluateUserCommand,
   isUserCommand,
@@ -56,7 +57,6 @@ import { withClaims } from "./claim-writes.js";
 import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
 import { toCommandWrites } from "./command-writes.js";
 import type { GcRange } from "./entity-write-set.js";
-import { markGuarded, toEntityWrites } from "./entity-writes.js";
 import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { runRegionOperation } from "./region-operations.js";

@@ -3,7 +3,7 @@ import { checkRecords } from "../../integrity/check-records.js";
 import { inspectContent } from "../../integrity/inspect-content.js";
 import { repairStore } from "../integrity/repair.js";
 import { SqliteContent } from "../integrity/sqlite-content.js";
-import { INTEGER_KEY_LAYOUT } from "../layout/versions.js";
+import { INTEGER_KEY_LAYOUT } from "../layout-versions.js";
 import type { SqliteModel } from "../model.js";
 import { indexMaintenance } from "./index-entries.js";
 import { SqliteStore } from "./sqlite-store.js";

@@ -4,6 +4,9 @@
  * so any leader can continue. Tables stay readable throughout, and a value never changes what it
  * shows, unless that would make two keys equal.
  */
+
+import type { DdlContext } from "../ddl/context.js";
+import { putTable } from "../ddl/put-table.js";
 import { withMissingValues } from "../dml/row-writer.js";
 import {
   isInexactNumeric,
@@ -13,8 +16,6 @@ import {
 } from "../tables/definition.js";
 import { encodeRow, splitRow } from "../tables/row-codec.js";
 import { encodeExact, fullNumeric, shownNumeric } from "../tables/stored-numeric.js";
-import type { DdlContext } from "./context.js";
-import { putTable } from "./put-table.js";
 import {
   type Collision,
   collisionOf,

@@ -1,9 +1,9 @@
 import { messageOf } from "../../../base/message-of.js";
 import type { Cancel, RuntimeDeps } from "../../../runtime/index.js";
 import type { ConversionStep } from "../../sql/index.js";
-import type { SqlStatement } from "./protocol.js";
-import type { SqlClient } from "./session-context.js";
-import type { SqlSession } from "./sql-session.js";
+import type { SqlStatement } from "../sql/protocol.js";
+import type { SqlClient } from "../sql/session-context.js";
+import type { SqlSession } from "../sql/sql-session.js";
 
 export interface NumericConversionDeps extends RuntimeDeps {
   /** Whether this node leads, and has a table to convert. */

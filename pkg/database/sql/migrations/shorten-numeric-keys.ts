@@ -3,6 +3,8 @@
  * shown: 0.1 + 0.2 showed 0.3 and had the key 0.30000000000000004. This gives such values the key
  * of what they show, at once in all columns that foreign keys connect.
  */
+
+import type { DdlContext } from "../ddl/context.js";
 import { type Row, RowWriter, withMissingValues } from "../dml/row-writer.js";
 import {
   isInexactNumeric,
@@ -20,7 +22,6 @@ import {
   shownNumeric,
 } from "../tables/stored-numeric.js";
 import { type NumericCell, numericText } from "../types/numeric.js";
-import type { DdlContext } from "./context.js";
 
 /** A value that cannot become what it has shown so far. */
 export interface Collision {

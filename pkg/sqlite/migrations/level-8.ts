@@ -12,9 +12,9 @@ import {
   type StatementInfo,
   statementsOf,
   verbOf,
-} from "./classify.js";
-import { INSPECTING_PRAGMAS, REPORTING_PRAGMAS, SCHEMA_PRAGMAS } from "./local-state.js";
-import { leadingWords, type Token } from "./tokens.js";
+} from "../sql/classify.js";
+import { INSPECTING_PRAGMAS, REPORTING_PRAGMAS, SCHEMA_PRAGMAS } from "../sql/local-state.js";
+import { leadingWords, type Token } from "../sql/tokens.js";
 
 const LEVEL = 8;
 

@@ -1,14 +1,24 @@
 import { rmSync } from "node:fs";
-import { StateMachineError } from "../../../replication/ports/index.js";
-import type { Logger } from "../../../runtime/index.js";
-import type { StateRules } from "../../apply/state-engine.js";
-import { type Connection, openConnection, readStore, withWriteConnection } from "../connection.js";
-import { logRepaired, selfRepairRecords } from "../integrity/self-repair.js";
-import type { SqliteModel } from "../model.js";
-import { openFile } from "../open-file.js";
-import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../schema.js";
-import { installSnapshot, removeLeftovers, restorePath, snapshotPath } from "../snapshot-file.js";
-import { toStateMachineError } from "../sqlite-error.js";
+import { StateMachineError } from "../../replication/ports/index.js";
+import type { Logger } from "../../runtime/index.js";
+import type { StateRules } from "../apply/state-engine.js";
+import {
+  type Connection,
+  openConnection,
+  readStore,
+  withWriteConnection,
+} from "../sqlite/connection.js";
+import { logRepaired, selfRepairRecords } from "../sqlite/integrity/self-repair.js";
+import type { SqliteModel } from "../sqlite/model.js";
+import { openFile } from "../sqlite/open-file.js";
+import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../sqlite/schema.js";
+import {
+  installSnapshot,
+  removeLeftovers,
+  restorePath,
+  snapshotPath,
+} from "../sqlite/snapshot-file.js";
+import { toStateMachineError } from "../sqlite/sqlite-error.js";
 import { type Conversion, copyTables, type OnProgress } from "./copy-tables.js";
 import { toIntegerKeys } from "./to-integer-keys.js";
 

@@ -3,7 +3,12 @@ import { ReplicationError } from "../../../replication/index.js";
 import { delay, type Logger, type Timers } from "../../../runtime/index.js";
 import type { Operation } from "../../../storage/index.js";
 import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
-import { isIneffective, rebuildOperations, type SchemaRule, schemaRules } from "./schema-rules.js";
+import {
+  isIneffective,
+  rebuildOperations,
+  type SchemaRule,
+  schemaRules,
+} from "../cypher/schema-rules.js";
 
 const RETRY_MS = 200;
 

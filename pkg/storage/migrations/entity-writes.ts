@@ -1,9 +1,9 @@
-import type { Operation } from "../../graph/graph.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import type { Image } from "../conflicts/conflict-resolver.js";
-import { diffImages, type EntityWrite } from "../merge/write-change.js";
-import { edgeImage, hasEnd, nodeImage } from "./images.js";
-import type { Session } from "./materialize.js";
+import { edgeImage, hasEnd, nodeImage } from "../crdt/apply/images.js";
+import type { Session } from "../crdt/apply/materialize.js";
+import type { Image } from "../crdt/conflicts/conflict-resolver.js";
+import { diffImages, type EntityWrite } from "../crdt/merge/write-change.js";
+import type { Operation } from "../graph/graph.js";
+import type { WriteSet } from "../graph/write-set.js";
 
 /**
  * Below format level 8: converts a client command's write set into one CRDT write per changed entity.

@@ -1,0 +1,32 @@
+import { expect, it } from "vitest";
+import { readSources } from "./sources.js";
+
+/** A test of a feature, or a comparison with a named format level. */
+const COMPARISON =
+  /\bisFeatureEnabled\(|[<>]=? (?:[A-Z_]+_LEVEL|LEVEL_[A-Z]+)\b|\bformat(?:\(\))?\??\.level [<>]=? \d/;
+/** These levels are above the floor, so writes still depend on them. */
+const CURRENT = /\b(?:ENCRYPTION_LEVEL|LEVEL_NEWEST)\b/;
+
+const MAY_COMPARE: readonly RegExp[] = [
+  /\/migrations\//,
+  // Replay: a log holds commands that the rules of their level applied or refused.
+  /^pkg\/storage\/(apply|crdt|graph|index|tables|users)\//,
+  /^pkg\/storage\/(limits|sqlite\/schema|sqlite\/graph\/index-entries)\.ts$/,
+  /^pkg\/sqlite\/(sql\/|writer\/|replica\/machine\.ts$)/,
+  /^pkg\/state-machine\/(machine-state|defined-state-machine)\.ts$/,
+  // What runs until the raise, or for an application's state machine with a lower level.
+  /^pkg\/replication\/(upgrade\/|history\/node-history\.ts$|multi-region\/mode\.ts$)/,
+  // `hasReached`, for the features above the floor.
+  /^pkg\/database\/service\/create-service\.ts$/,
+];
+
+const comparing = readSources(["pkg", "cmd"], /(?<!\.test)\.ts$/)
+  .filter(({ text }) =>
+    text.split("\n").some((line) => COMPARISON.test(line) && !CURRENT.test(line)),
+  )
+  .map(({ path }) => path);
+
+it("only replay and migrations compare format levels below the floor", () => {
+  expect(comparing).toContain("pkg/storage/graph/validate.ts");
+  expect(comparing.filter((path) => !MAY_COMPARE.some((one) => one.test(path)))).toEqual([]);
+});
