@@ -3,7 +3,7 @@ import type { Health } from "../../pkg/replication/replicator.js";
 import type { Json } from "./client.js";
 import { list, show } from "./response-fields.js";
 
-/** Converts the `replication` object of `/health`. Earlier releases lack some fields. */
+/** Converts the `replication` object of `/health`. */
 export function ownReport(health: Json): Partial<Health> {
   return camelCased(health) as Partial<Health>;
 }

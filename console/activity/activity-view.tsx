@@ -36,7 +36,7 @@ export function ActivityView() {
         api.post(`admin/transactions/${encodeURIComponent(id)}/terminate`).finally(running.reload),
     });
   const whose = hasRole(identity, "admin") ? "All transactions" : "Your transactions";
-  const missing = running.data?.unavailable?.map(({ node }) => node).join(", ");
+  const missing = running.data?.unavailable.map(({ node }) => node).join(", ");
   const scope = missing
     ? `${whose}, except on ${missing} (unavailable)`
     : `${whose} in the cluster`;

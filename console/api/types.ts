@@ -163,7 +163,7 @@ export interface Transaction {
 
 export interface Transactions {
   readonly transactions: readonly Transaction[];
-  /** The members that did not respond. Absent up to version 0.3.0. */
-  readonly unavailable?: readonly { readonly node: string }[];
+  /** The members that did not respond. */
+  readonly unavailable: readonly { readonly node: string }[];
   readonly now: string;
 }

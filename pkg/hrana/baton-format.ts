@@ -1,5 +1,5 @@
 /**
- * A baton is `KIND.STATE`, with the stream's state as JSON in Base64. Any node reads it, so it is a
+ * A baton is a prefix, a dot, and the stream's state as JSON in Base64. Any node reads it, so it is a
  * peer format. It is not signed: it holds only what its client could set with statements.
  */
 
@@ -9,12 +9,10 @@ import { SQLITE_LIMITS } from "../sqlite/limits.js";
 import { isFlag } from "../sqlite/sql/fixed-pragmas.js";
 import { streamExpired } from "./responses.js";
 
-/** Version 0.5.0 replaces the stream of such a baton with a new one, and refuses any other. */
-const IDLE = "idle";
 export const COUNTERS = ["last_insert_rowid", "changes"];
 
 export interface SavedForeignKeys {
-  /** Present once the stream has set the pragma. Version 0.6.0 flags only the client of `carried`. */
+  /** Present once the stream has set the pragma. */
   readonly foreignKeys?: "set" | "carried" | undefined;
   /**
    * Present once the stream has turned foreign keys off. `stream`: it has not flagged its client,
@@ -24,16 +22,14 @@ export interface SavedForeignKeys {
 }
 
 export interface SavedCounters {
-  /** The functions whose values are unknown, because a baton of version 0.5.0 lacks them. */
-  readonly lostCounters: readonly string[];
-  /** The functions whose values no statement has set. Absent in a baton of version 0.6.0. */
-  readonly unsetCounters?: readonly string[];
+  /** The functions whose values no statement has set. */
+  readonly unsetCounters: readonly string[];
 }
 
 export interface SavedTransaction {
   /** The savepoint that began the transaction, if one did. */
   readonly savepoint?: string | undefined;
-  /** The inner savepoints from the first that has the same name. Absent in a baton of version 0.6.0. */
+  /** The inner savepoints from the first that has the same name. */
   readonly shadowing?: readonly string[];
 }
 
@@ -48,17 +44,15 @@ export interface Baton extends SavedStream {
 }
 
 export function encodeBaton(baton: Baton): string {
-  const { held, connection } = baton;
-  const hasState = held !== undefined || connection?.isQueryOnly || connection?.toggled.length;
-  return `${hasState ? "state" : IDLE}.${Buffer.from(JSON.stringify(baton)).toString("base64url")}`;
+  // 0.9.0 requires `lostCounters`.
+  const state = JSON.stringify({ ...baton, lostCounters: [] });
+  return `state.${Buffer.from(state).toString("base64url")}`;
 }
 
 export function decodeBaton(text: string): Baton {
-  const [kind, state = ""] = text.split(".", 2);
-  const baton = parseState(state);
-  if (baton !== undefined) return baton;
-  if (kind === IDLE) return { lostCounters: COUNTERS };
-  throw streamExpired();
+  const baton = parseState(text.split(".", 2)[1] ?? "");
+  if (baton === undefined) throw streamExpired();
+  return baton;
 }
 
 function parseState(state: string): Baton | undefined {
@@ -72,9 +66,7 @@ function parseState(state: string): Baton | undefined {
       toggled.every((flag) => typeof flag === "string" && isFlag(flag)) &&
       temporaries.length <= SQLITE_LIMITS.droppedTemporariesKept &&
       temporaries.every(([name]) => typeof name === "string") &&
-      [...baton.lostCounters, ...(baton.unsetCounters ?? [])].every((name) =>
-        COUNTERS.includes(name),
-      );
+      baton.unsetCounters.every((name) => COUNTERS.includes(name));
     return isValid ? baton : undefined;
   } catch {
     return undefined;

@@ -3,7 +3,6 @@ import { invalid } from "../sqlite/errors.js";
 import { verbOf } from "../sqlite/sql/classify.js";
 import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
 import { COUNTERS, type SavedCounters } from "./baton-format.js";
-import { streamExpired } from "./responses.js";
 
 const DML = /^(insert|replace|update|delete)$/;
 const INSERTS = /^(insert|replace)$/;
@@ -15,30 +14,25 @@ const INSERTS = /^(insert|replace)$/;
 export class StreamCounters {
   readonly #connection: ListenerConnection;
   /** The counters without a value. */
-  readonly #missing = new Map<string, "unset" | "lost">();
+  #missing: Set<string>;
 
   constructor(connection: ListenerConnection, saved: SavedCounters | undefined) {
     this.#connection = connection;
-    for (const name of saved ? (saved.unsetCounters ?? []) : COUNTERS)
-      this.#missing.set(name, "unset");
-    for (const name of saved?.lostCounters ?? []) this.#missing.set(name, "lost");
+    this.#missing = new Set(saved?.unsetCounters ?? COUNTERS);
   }
 
   save(): SavedCounters {
-    const named = (state: string): string[] =>
-      COUNTERS.filter((name) => this.#missing.get(name) === state);
-    return { lostCounters: named("lost"), unsetCounters: named("unset") };
+    return { unsetCounters: [...this.#missing] };
   }
 
   /** Throws if the statement reads a counter without a value. */
   check(tokens: readonly Token[]): void {
-    for (const [name, state] of this.#missing)
-      if (reads(tokens, name)) throw state === "lost" ? streamExpired() : unsetCounter(name);
+    for (const name of this.#missing) if (reads(tokens, name)) throw unsetCounter(name);
   }
 
   /** Whether `check` will pass for each statement if those before it succeed. */
   allows(statements: readonly (readonly Token[])[]): boolean {
-    return [...this.#missing.keys()].every((name) => {
+    return [...this.#missing].every((name) => {
       const first = statements.find((tokens) => reads(tokens, name) || alwaysSets(tokens, name));
       return first === undefined || !reads(first, name);
     });
@@ -54,7 +48,7 @@ export class StreamCounters {
   /** Returns the counters to the state of a new stream. */
   reset(): void {
     this.#connection.restore({ ...this.#connection.save(), changes: 0, lastInsertRowid: "0" });
-    for (const name of COUNTERS) this.#missing.set(name, "unset");
+    this.#missing = new Set(COUNTERS);
   }
 }
 

@@ -3,17 +3,14 @@ import type { NodeId } from "../base/index.js";
 import { type NodeDiagnostics, toClusterDiagnostics } from "./diagnostics.js";
 import { ReplicationError } from "./errors.js";
 
-it("reports a member without diagnostics as unreachable or as an older version", () => {
+it("reports a member without diagnostics as unreachable", () => {
   const diagnostics = { failovers: [] } as unknown as NodeDiagnostics;
-  const refused = new ReplicationError("CONFLICT", 'mode raft has no "account"');
   const silent = new ReplicationError("COMMIT_UNKNOWN", "n3 did not answer: it is away");
   const reported = toClusterDiagnostics("n1" as NodeId, diagnostics, [
-    { node: "n2" as NodeId, response: refused },
     { node: "n3" as NodeId, response: silent },
   ]);
   expect(reported).toEqual({
     n1: diagnostics,
-    n2: { older: true },
     n3: { silent: silent.message },
   });
 });

@@ -32,15 +32,6 @@ export interface DiagnosticsResponse {
   readonly response: JsonValue | ReplicationError;
 }
 
-/**
- * Classifies a failed diagnostics request. Returns `{ older: true }` if the node runs an older
- * release that does not know the request, and otherwise `{ silent: message }` with the error
- * message.
- */
-function toUnavailable({ code, message }: ReplicationError) {
-  return code === "CONFLICT" || code === "INVALID" ? { older: true } : { silent: message };
-}
-
 /** Maps each node id to its diagnostics, or to the reason why they are unavailable. */
 export function toClusterDiagnostics(
   own: NodeId,
@@ -49,7 +40,7 @@ export function toClusterDiagnostics(
 ) {
   const reported = others.map(({ node, response }) => [
     node,
-    response instanceof ReplicationError ? toUnavailable(response) : response,
+    response instanceof ReplicationError ? { silent: response.message } : response,
   ]);
   return Object.fromEntries([[own, diagnostics], ...reported]) as JsonValue;
 }

@@ -33,8 +33,8 @@ export type RegionDifference = {
 /** The comparison of this region's content with one other region's. */
 export type RegionComparison = {
   readonly region: string;
-  /** The outcome after repairs. `unsupported` means that the region runs an earlier release. */
-  readonly result: "equal" | "different" | "unknown" | "unsupported";
+  /** The outcome after repairs. */
+  readonly result: "equal" | "different" | "unknown";
   /** Why the comparison is incomplete; null if it is complete. */
   readonly reason: string | null;
   readonly compared: number;

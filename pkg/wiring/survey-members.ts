@@ -20,11 +20,10 @@ import { createCommandTransport } from "./skip/with-members.js";
 const TIMEOUT_MS = 3_000;
 
 export interface MemberResponse extends SeedResponse {
-  /** Absent from an earlier release. */
+  /** Absent if that second request has failed. */
   readonly log?: {
     readonly history: History;
     readonly lastWrite: number;
-    readonly servesEntries?: boolean;
   };
 }
 
@@ -103,8 +102,7 @@ async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberR
   if (log === null || log instanceof ReplicationError) return found;
   const fields = new PayloadFields(log, LOG_HISTORY_ACTION);
   const history = decodeHistory(fields.value("history"));
-  const servesEntries = fields.value("serves_entries") === true;
-  return { ...found, log: { history, lastWrite: fields.count("last_write"), servesEntries } };
+  return { ...found, log: { history, lastWrite: fields.count("last_write") } };
 }
 
 /** @returns the cause, if the error shows that a process listens at the address */

@@ -41,7 +41,7 @@ function row(conflict: Json): readonly string[] {
   ];
 }
 
-/** Releases up to 0.8.0 send only the key, and a schema object has nothing else. */
+/** A schema object has only its key. */
 function entityText({ key, entity }: Json): string {
   return entity === undefined
     ? show(key)

@@ -27,9 +27,9 @@ export async function salvageList(client: Client): Promise<CommandResult> {
   );
 }
 
-/** Whether a file has writes that were not recovered. Releases up to 0.6.0 send no `pending`. */
-export function isPending({ pending, replayed_at }: Json): boolean {
-  return Boolean(pending ?? replayed_at === null);
+/** Whether a file has writes that were not recovered. */
+export function isPending({ pending }: Json): boolean {
+  return Boolean(pending);
 }
 
 function nextText({ id, recovery, refused_count: refused }: Json): string {

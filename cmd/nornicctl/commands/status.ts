@@ -34,8 +34,7 @@ export async function status(client: Client): Promise<CommandResult> {
   const isHealthy = health.status === "ok";
   const backup = own.backup ? await backupStatus(client, object(own.backup)) : undefined;
   const files = await filesStatus(client);
-  // The cluster status of an earlier release says nothing about the backup.
-  const ofLeader = leaderReport({ ...cluster, backup: backup?.report });
+  const ofLeader = leaderReport(cluster);
   const problems = clusterProblems(ownReport(own), [ofLeader]);
   const application = object(cluster.application);
   const isWorking = isHealthy && application.serving !== false && !problems.some(isFailure);
@@ -280,7 +279,7 @@ async function verified(client: Client, io: Io): Promise<Json> {
     const early = await Promise.race([settled, pause(POLL_INTERVAL_MS, undefined, { ref: false })]);
     if (early !== undefined && !(early instanceof Error)) return early as Json;
     if (early !== undefined && !wasReading) throw early;
-    // Nodes of older releases do not report progress, so a failed poll is ignored.
+    // The request's own response reports a failure, so a failed poll is ignored.
     const state = await client.json("/admin/verify").catch(() => undefined);
     if (state?.running === true) {
       wasReading = true;

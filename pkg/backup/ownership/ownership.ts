@@ -78,8 +78,6 @@ export class Ownership {
   #announcements = 0;
   #mustAnnounce = false;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
-  /** When to look for a writer of an earlier release, which does not announce itself. */
-  #relistAtMs: number[] = [];
   #contest: Contest | undefined;
 
   constructor(deps: OwnershipDeps, term: number) {
@@ -146,7 +144,7 @@ export class Ownership {
     return this.#pending === "command";
   }
 
-  opened(timeline: string, { identity, right }: Admission): void {
+  opened(timeline: string, { identity }: Admission): void {
     this.#timelines.add(timeline);
     this.#identity = identity;
     this.#pending = undefined;
@@ -154,10 +152,6 @@ export class Ownership {
     this.#deposedAtMs = undefined;
     this.#contest = undefined;
     this.#mustAnnounce = true;
-    const { ownerCheckMs, busyHeadMs, idleHeadMs } = BACKUP_LIMITS;
-    const isProvisional = right === "restore" && identity.tenure.provisionalAtMs !== null;
-    const delays = isProvisional ? [ownerCheckMs, busyHeadMs, idleHeadMs] : [];
-    this.#relistAtMs = delays.map((ms) => this.#deps.clock.monotonicMs() + 2 * ms);
   }
 
   /** @throws NotOwner */
@@ -226,10 +220,6 @@ export class Ownership {
       return this.#deposedAtMs === undefined ? "owner" : "deposed";
     const found = await readWriter(repository);
     this.#checkedAtMs = clock.monotonicMs();
-    if (clock.monotonicMs() >= (this.#relistAtMs[0] ?? Number.POSITIVE_INFINITY)) {
-      this.#relistAtMs.shift();
-      this.recheck();
-    }
     if (found !== this.#seen) {
       const standing = await this.#standingIn(await repository.catalog(), timeline);
       if (standing !== "owner") return standing;

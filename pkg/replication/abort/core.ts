@@ -31,7 +31,7 @@ export type Bounds = Readonly<Record<string, number>>;
 
 export const keyOf = ({ id, term, first }: Timeline): string => id ?? `${term}.${first}`;
 
-/** What a member sends to the others. This is a wire format; 0.6.0 lacks the optional fields. */
+/** What a member sends to the others. This is a wire format. */
 export interface ApplyReport {
   readonly term: number;
   readonly leads: boolean;
@@ -43,9 +43,9 @@ export interface ApplyReport {
   readonly cleared: readonly number[];
   readonly stopped: boolean;
   /** Whether an earlier process or a leader is known to have passed `thrown`. */
-  readonly passed?: boolean;
-  readonly learner?: boolean;
-  readonly bounds?: Bounds;
+  readonly passed: boolean;
+  readonly learner: boolean;
+  readonly bounds: Bounds;
 }
 
 /**

@@ -21,13 +21,12 @@ export interface ApplicationReport {
 
 export interface SupervisorResponse {
   readonly command: string;
-  /** 0.8.0 omits it. */
-  readonly application?: ApplicationReport;
+  readonly application: ApplicationReport;
 }
 
 export interface MemberApplication {
   readonly id: string;
-  /** `unknown`: the member did not respond, or runs a release that does not report the state. */
+  /** `unknown`: the member did not respond. */
   readonly state: ApplicationStatus["state"] | "no_command" | "unknown";
   readonly cause?: string | undefined;
   readonly report?: ApplicationReport;
@@ -83,11 +82,8 @@ export function toMemberApplication(one: MemberResponse<SupervisorResponse>): Me
     return one.failure === "unsupported"
       ? { id, state: "no_command" }
       : { id, state: "unknown", cause: "it does not respond" };
-  const { command, application: report } = one.value;
-  if (report !== undefined) return { id, ...report.status, report };
-  return command === "failing"
-    ? { id, state: "failed", cause: "the application's command keeps failing" }
-    : { id, state: "unknown", cause: "its release does not report that" };
+  const report = one.value.application;
+  return { id, ...report.status, report };
 }
 
 export function summarize(

@@ -1,5 +1,4 @@
 import type { Position } from "../../base/index.js";
-import { noLeaderToDescribe } from "../leader-call-error.js";
 import type { Health } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
@@ -38,8 +37,6 @@ export abstract class RaftGroupReplicator<
    */
   async members(options?: OperationOptions): Promise<readonly RaftMember[]> {
     const leader: Health = await this.admin("describe", { wait: true }, options);
-    // Releases up to 0.8.0 describe themselves although they no longer lead.
-    if (leader.role !== "leader") throw noLeaderToDescribe();
     const members = leader.peers.map(
       ({ id, address, role, healthy, lag, region }): RaftMember => ({
         id,

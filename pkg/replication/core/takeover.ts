@@ -2,7 +2,7 @@
 export interface Candidate {
   readonly lastContactAt: number;
   readonly stopping: boolean;
-  /** From its last heartbeat response; null before the first. Releases up to 0.6.0 report 0. */
+  /** From its last heartbeat response; null before the first. */
   readonly applyDelayMs: number | null;
 }
 

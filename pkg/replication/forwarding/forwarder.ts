@@ -34,7 +34,7 @@ export interface ForwarderDeps {
   noLeader(): ReplicationError;
 }
 
-/** A message's place among those of its sender. Releases up to 0.5.0 neither send nor read it. */
+/** A message's place among those of its sender. */
 export interface Link {
   readonly seq: number;
   /** The preceding message, unless all earlier ones have been answered. */

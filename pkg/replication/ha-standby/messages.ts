@@ -61,7 +61,7 @@ export interface HaHeartbeat {
    * prefix of the primary's.
    */
   readonly table: EpochTable | null;
-  /** The primary's lease TTL, which the promise must cover. Releases up to 0.4.0 do not send it. */
+  /** The primary's lease TTL, which the promise must cover. */
   readonly promiseMs?: number;
 }
 
@@ -89,9 +89,9 @@ export interface HaHeartbeatResponse {
   readonly diskFull?: true;
   /** A sync of the standby's log is overdue, so writes should not wait for it. */
   readonly syncOverdue?: true;
-  /** The sender is shutting down. Releases up to 0.5.0 ignore this, and wait for a timeout. */
+  /** The sender is shutting down. */
   readonly stopping?: true;
-  /** How long the sender's state machine has kept work waiting. Omitted if 0, and up to 0.6.0. */
+  /** How long the sender's state machine has kept work waiting. Omitted if 0. */
   readonly applyDelayMs?: number;
 }
 
@@ -152,7 +152,7 @@ export interface PositionAnswer {
    * heard from within one failover timeout.
    */
   readonly primary: NodeId | null;
-  /** The commit index. Earlier releases do not send it. */
+  /** The commit index. */
   readonly commit?: LogIndex;
   /** HI-10: the responder has given up its log, which holds no write that the asking node lacks. */
   readonly superseded?: true;

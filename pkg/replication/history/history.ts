@@ -22,7 +22,7 @@ export interface Timeline {
   readonly cause: TimelineCause;
   /** The members that an operator declared lost, on the timeline of that recovery's entry. */
   readonly lost?: readonly string[];
-  /** Only for `defineStateMachine`. Releases up to 0.6.0 ignore it, and do not pass it on. */
+  /** Only for `defineStateMachine`. */
   readonly code?: WriterCode;
 }
 

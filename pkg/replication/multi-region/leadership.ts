@@ -96,7 +96,6 @@ export class Leadership {
       access,
       intervalMs: deps.verifyIntervalMs,
       problemWith: (region) => this.problemWith(region),
-      isEarlierRelease: (region) => this.#contactOf(region)?.report.session === "",
       assertCompatible: (region) => this.#assertCompatible(region),
     });
   }

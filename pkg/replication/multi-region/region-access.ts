@@ -99,7 +99,7 @@ export class RegionAccess {
       });
     this.#assertLeading();
     if (history !== undefined) return { result, report: history };
-    throw new ReplicationError("CONFLICT", `region "${region}" runs an earlier release`);
+    throw new ReplicationError("CONFLICT", `region "${region}" did not report its history`);
   }
 
   #assertLeading(): void {

@@ -63,7 +63,7 @@ export interface VoteResponse {
   readonly granted: boolean;
   readonly refusal: VoteRefusal | null;
   readonly disk: string;
-  /** In a granted vote: how long an earlier leader's tasks may still run. Not sent up to 0.5.0. */
+  /** In a granted vote: how long an earlier leader's tasks may still run. */
   readonly taskDelayMs?: number;
 }
 
@@ -122,7 +122,7 @@ export interface Heartbeat {
   readonly round: number;
   readonly at: number;
   readonly disk: string | null;
-  /** How long the lease needs the follower to refuse votes. Releases up to 0.4.0 do not send it. */
+  /** How long the lease needs the follower to refuse votes. */
   readonly promiseMs?: number;
 }
 
@@ -145,11 +145,11 @@ export interface HeartbeatResponse {
   readonly diskFull?: true;
   /** The sender is shutting down, so it will not campaign. */
   readonly stopping?: true;
-  /** How long the sender's state machine has kept work waiting. Omitted if 0, and up to 0.6.0. */
+  /** How long the sender's state machine has kept work waiting. Omitted if 0. */
   readonly applyDelayMs?: number;
   /**
    * The sender refuses votes for `ms` in any case, and for `electionMs` unless the leader's host
-   * refuses connections. Releases up to 0.5.0 confirm neither.
+   * refuses connections.
    */
   readonly promise?: { readonly ms: number; readonly electionMs: number } | undefined;
   readonly disk: string;
@@ -160,7 +160,7 @@ export interface ReadIndex {
   readonly kind: "read_index";
   readonly term: Term;
   readonly id: number;
-  /** The leader may answer from its lease. Releases up to 0.5.0 ignore this, and ask a quorum. */
+  /** The leader may answer from its lease. */
   readonly lease?: true;
 }
 

@@ -116,11 +116,7 @@ export async function askMember(
     { action: ACTION, args: { index, skips } },
     (message) => connection.call(message, { timeoutMs: CALL_TIMEOUT_MS }),
   );
-  if (response instanceof ReplicationError) {
-    return response.code === "CONFLICT"
-      ? `${name} runs a release that cannot skip entries`
-      : response.message;
-  }
+  if (response instanceof ReplicationError) return response.message;
   return {
     state: new PayloadFields(response, "report").oneOf("state", STATES),
     skips: decodeSkips(response),

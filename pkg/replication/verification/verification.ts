@@ -31,7 +31,7 @@ export interface VerificationHost extends Omit<ReplicaHost, "ask"> {
   handOver(): void;
   /**
    * Asks the leader to run a full verification.
-   * @param isOverruled - asks for its snapshot instead. Releases up to 0.7.0 verify regardless.
+   * @param isOverruled - asks for its snapshot instead.
    */
   verifyAtLeader(leader: NodeId, isOverruled?: boolean): Promise<JsonValue>;
   /** Whether a received snapshot is about to replace this node's state. */

@@ -263,5 +263,5 @@ function toKey(fields: PayloadFields, value: PeerPayload | undefined): string {
   throw fields.bad("keys", `strings of at most ${KEY_CHARS_MAX} characters`);
 }
 
-/** Ends the id of a full comparison's marker. Earlier releases treat the whole id as opaque. */
+/** Ends the id of a full comparison's marker. */
 export const FULL_SUFFIX = "f";

@@ -9,7 +9,7 @@ import type { FileAttributes } from "./guard/file-attributes.js";
 export interface SourceReport {
   /** Null if the member has no file, or a blank one. */
   readonly checksum: string | null;
-  /** See `SourceIdentity`. Absent without a file, and from 0.8.0. */
+  /** See `SourceIdentity`. Absent without a file. */
   readonly header?: string | undefined;
   /** Those of the adopted file, as far as the member knows them. */
   readonly attributes?: FileAttributes | undefined;

@@ -49,7 +49,7 @@ export class SourceSurvey {
     );
     return responses.map((one) => {
       if ("value" in one) return [one.node, one.value];
-      // A release without this request has no drivers, and so no application's file.
+      // A member without this request has no drivers, and so no application's file.
       return [one.node, one.failure === "unsupported" ? NO_SOURCE : null];
     });
   }

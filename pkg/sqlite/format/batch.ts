@@ -1,7 +1,7 @@
 /**
  * A transaction whose statements are all known at its start travels inside its `commit` command. The
  * leader runs them, and logs the commit of an interactive transaction, so no format level is needed.
- * A leader that runs 0.5.0 finds no open transaction, and rejects the command. These are formats.
+ * These are formats.
  */
 
 import type { SqlParams } from "../values.js";

@@ -11,9 +11,8 @@ export type BeginRequest = {
   readonly kind: "begin";
   readonly id: string;
   readonly state: ConnectionState;
-  /** The low byte of the caller's zone. Absent from 0.7.0 and earlier. */
+  /** The low byte of the caller's zone. */
   readonly zone?: TimeZone;
-  /** Absent from 0.8.0 and earlier. */
   readonly exactZone?: TimeZone;
   /** How long to wait for the write lock. */
   readonly waitMs: number;
@@ -22,7 +21,7 @@ export type BeginRequest = {
   readonly requestId: string | null;
   /** The caller can run the statements on its own node. From format level 12, the response is a `Grant`. */
   readonly isLocal?: boolean;
-  /** WG-12: a plain BEGIN, which releases the lock on request until it writes. Absent from 0.8.0 and earlier. */
+  /** WG-12: a plain BEGIN, which releases the lock on request until it writes. */
   readonly isYieldable?: boolean;
 };
 
@@ -50,7 +49,7 @@ export type StatementRequest = {
   readonly sql: string;
   /** Encoded `SqlParams`. */
   readonly params: string;
-  /** A read may stop after this many rows. Releases up to 0.7.0 return all. */
+  /** A read may stop after this many rows. */
   readonly rowsMax?: number;
 };
 
@@ -76,7 +75,7 @@ export type GateRequest =
   | KeepaliveRequest
   | { readonly kind: "status" };
 
-/** The response to `status`. A leader that runs 0.5.0 responds with a boolean. */
+/** The response to `status`. */
 export type LockStatus = {
   readonly holder: {
     readonly id: string;

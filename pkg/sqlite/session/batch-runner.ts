@@ -40,7 +40,7 @@ export async function executeBatch(deps: BatchDeps, statements: Statements): Pro
     const batch = rewritten && { statements: rewritten, state: deps.state(), checksum, zone };
     if (batch) return verified(await deps.send(["commit", null, batch]));
   } catch (error) {
-    // The command had no effect: it or its results were too large, the leader runs 0.5.0, or a
+    // The command had no effect: it or its results were too large, or a
     // deferred foreign key failed the commit, whose rejection lacks the results of the statements.
     const isTooLarge = error instanceof ReplicationError && error.code === "TOO_LARGE";
     if (!isTooLarge && !(error instanceof SqliteError)) throw error;

@@ -72,8 +72,8 @@ export interface Report {
   readonly isCandidate: boolean;
   /** It would not take it from a leader whose command fails. */
   readonly isExcluded: boolean;
-  /** As in `SupervisorState`. 0.8.0 omits it. */
-  readonly hasListened?: boolean;
+  /** As in `SupervisorState`. */
+  readonly hasListened: boolean;
 }
 
 /** This node's replication state. */

@@ -18,7 +18,7 @@ const PAGE_TIMEOUT_MS = 60_000;
 /** The peer's log, if the peer can send the entries that follow `own`. */
 export function logContinuing(own: History, peer: PeerCopies): Copy | undefined {
   const log = peer.copies.find(({ kind }) => kind === "entries");
-  if (!peer.servesEntries || log === undefined || log.after > own.last) return undefined;
+  if (log === undefined || log.after > own.last) return undefined;
   return compareHistories(own, log.history).common === own.last ? log : undefined;
 }
 

@@ -18,35 +18,9 @@ const own = {
   committed: 5,
 };
 
-function reportOf(lastIndex: number, lastTerm: number | undefined, id = "database"): MemberReport {
-  const indexes = { firstIndex: 1, lastIndex, commitIndex: 5, appliedIndex: 5 };
-  const health = {
-    ...indexes,
-    mode: "raft",
-    nodeId: "b",
-    leaderId: null,
-    peers: [],
-    history: { id },
-  };
-  return { seed: { address: "b" }, health, report: { lastTerm } } as MemberReport;
-}
-
-it.each([
-  ["an equal log", 10, 3, "a"],
-  ["a longer log of an older term", 20, 2, "a"],
-  ["a longer log", 11, 3, "b"],
-  ["a longer log of a newer term", 20, 4, "b"],
-  ["a shorter log of a newer term", 9, 4, "b"],
-])("NC-57 compares with an earlier release that has %s", (_, index, term, holder) => {
-  const { copies } = peerCopies(reportOf(index, term), history);
-  const { chain, conflicting } = selectChain([own, ...copies]);
-  expect([chain.at(-1)?.holder, conflicting]).toEqual([holder, []]);
-});
-
-it("does not guess about an earlier release with another database, or without a last term", () => {
-  const { copies } = peerCopies(reportOf(11, 3, "other"), history);
-  expect(selectChain([own, ...copies]).conflicting).toEqual([own]);
-  expect(peerCopies(reportOf(11, undefined), history)).toMatchObject({
+it("NC-57 does not guess about a peer that has not reported its log", () => {
+  const health = { mode: "raft", nodeId: "b", leaderId: null, lastIndex: 11 };
+  expect(peerCopies({ seed: { address: "b" }, health } as MemberReport)).toMatchObject({
     copies: [],
     unknown: [{ name: "b" }],
   });

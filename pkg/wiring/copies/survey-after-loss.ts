@@ -1,4 +1,3 @@
-import type { History } from "../../replication/history/index.js";
 import type { Seed } from "../../replication/raft/membership/survey.js";
 import { delay } from "../../runtime/index.js";
 import type { NodeSystem } from "../node-system.js";
@@ -11,7 +10,6 @@ const ELECTION_TIMEOUTS_MAX = 3;
 
 export interface LossSurvey extends Surveyor {
   readonly seeds: readonly Seed[];
-  readonly history: History | undefined;
   readonly electionTimeoutMs: number;
 }
 
@@ -22,10 +20,10 @@ export interface LossSurvey extends Surveyor {
  */
 export async function surveyAfterLoss(
   system: NodeSystem,
-  { seeds, history, electionTimeoutMs, ...surveyor }: LossSurvey,
+  { seeds, electionTimeoutMs, ...surveyor }: LossSurvey,
 ): Promise<PeerCopies[]> {
   const survey = async (some: readonly Seed[]): Promise<PeerCopies[]> =>
-    (await surveyAs(system, surveyor, some)).map((report) => peerCopies(report, history));
+    (await surveyAs(system, surveyor, some)).map(peerCopies);
   const deadlineMs = system.clock.monotonicMs() + ELECTION_TIMEOUTS_MAX * electionTimeoutMs;
   const first = await survey(seeds);
   const silent = first.filter(({ state }) => state === "silent").map(({ id }) => id);

@@ -42,7 +42,7 @@ export async function confirmRecovery(
   const membership = newestInLog(log)?.membership;
   if (recovery === undefined || membership === undefined) return;
   const seeds = allMembers(membership).filter(({ id }) => id !== identity.nodeId);
-  const survey = { port, identity, seeds, history: recovery.kept.history, electionTimeoutMs };
+  const survey = { port, identity, seeds, electionTimeoutMs };
   const deadlineMs = system.clock.monotonicMs() + SURVIVOR_WAIT_MS;
   for (let isFirst = true; ; isFirst = false) {
     const obstacles = findObstacles(recovery, await surveyAfterLoss(system, survey));

@@ -42,7 +42,8 @@ it("pins batons, derived request ids and client flags, which need level 10", () 
     hasFailedCommit: false,
   };
   const baton = { held: { node: "a", key: "k" }, connection, transaction: {}, lostCounters: [] };
-  expect(decodeBaton(encodeBaton(baton))).toEqual(baton);
+  const complete = { ...baton, unsetCounters: ["changes"] };
+  expect(decodeBaton(encodeBaton(complete))).toEqual(complete);
   const ids = new RequestIds("ada", "key", Buffer.from("{}"), []);
   expectFixture("hrana", {
     flags: flags.data,

@@ -16,8 +16,6 @@ import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
 
 const MIB = 2 ** 20;
 const LOST = { status: 200, results: [{ error: { code: "STREAM_EXPIRED" } }] };
-/** A baton of version 0.5.0, which has no counters. */
-const RELEASED_BATON = "idle.AAAAAAAAAAAAAAAAAAAAAAAA";
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, v TEXT UNIQUE);
   CREATE TABLE c (p INTEGER REFERENCES p ON DELETE CASCADE)`;
 
@@ -293,10 +291,7 @@ it("runs nothing of a malformed request, serves cursors, and expires idle transa
     results: [{ error: { code: "SQLITE_READONLY" } }],
   });
   expect(await pipeline(url, { baton: "state.e30", requests: [insert] })).toMatchObject(expired);
-  const requests = [execute("SELECT last_insert_rowid()"), insert];
-  const { results } = await pipeline(url, { baton: RELEASED_BATON, requests });
-  expect(results).toMatchObject([{ error: expired }, { type: "ok" }]);
-  expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
+  expect(await db.query("SELECT id FROM p")).toEqual([]);
 });
 
 it("resumes the transaction that a driver closes by mistake once, and rolls it back otherwise", async () => {
@@ -323,17 +318,16 @@ it("resumes the transaction that a driver closes by mistake once, and rolls it b
   expect(await db.query("SELECT id FROM p")).toEqual([{ id: 1 }]);
 });
 
-it("knows last_insert_rowid() of an older node's stream only after an insert", async () => {
+it("knows last_insert_rowid() of a new stream only after an insert", async () => {
   const { url } = await serve();
   const insert = execute("INSERT INTO p DEFAULT VALUES");
   const rowid = execute("SELECT last_insert_rowid()");
-  const baton = RELEASED_BATON;
   const table = [
     execute("CREATE TABLE changes (v)"),
     execute("INSERT INTO changes (v) VALUES (1)"),
     insert,
   ];
-  expect((await pipeline(url, { baton, requests: table })).results).toMatchObject(
+  expect((await pipeline(url, { requests: table })).results).toMatchObject(
     table.map(() => ({ type: "ok" })),
   );
   const requests = [
@@ -344,10 +338,10 @@ it("knows last_insert_rowid() of an older node's stream only after an insert", a
     rowid,
   ];
   const row = (value: string) => ({ response: { result: { rows: [[{ value }]] } } });
-  expect((await pipeline(url, { baton, requests })).results).toMatchObject([
+  expect((await pipeline(url, { requests })).results).toMatchObject([
     { type: "ok" },
     row("1"),
-    { error: { code: "STREAM_EXPIRED" } },
+    { error: { message: expect.stringContaining("has no value on a new stream") } },
     { type: "ok" },
     row("2"),
   ]);

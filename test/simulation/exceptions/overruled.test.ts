@@ -1,6 +1,4 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Verification } from "../../../pkg/replication/verification/index.js";
-import { Replica } from "../../../pkg/replication/verification/replica.js";
 import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.js";
 import { ReleaseCluster, set } from "../../support/release-cluster.js";
 import { enableLags, lagging } from "./apply-lag.js";
@@ -64,23 +62,6 @@ it("VF-24 an overruled member copies the leader's state while the third member i
   await cluster.time.advance(5_000);
   expect(copies()).toBe(1);
   await expectNoAlarm(cluster);
-});
-
-it("VF-24 a leader that only verifies, as up to 0.7.0, still repairs an overruled member", async () => {
-  const { answer } = Replica.prototype;
-  const spies = [
-    vi.spyOn(Verification.prototype, "sendStateTo").mockImplementation(function () {
-      return this.verify();
-    }),
-    vi.spyOn(Replica.prototype, "answer").mockImplementation(async function (...args) {
-      return { ...(await answer.apply(this, args)), overruled: undefined };
-    }),
-  ];
-  onTestFinished(() => void spies.map((spy) => spy.mockRestore()));
-  const { cluster, send, expectCurrent } = await start("raft");
-  await send(1);
-  await cluster.time.advance(1_500);
-  await expectCurrent();
 });
 
 it("SM-25 a member that catches up computes no checksums at the aborts", async () => {

@@ -55,9 +55,8 @@ class Twins {
     const { subject } = this;
     const local = (query: RegionQuery) => subject.store.rules.inspect(query);
     const there = (query: RegionQuery) => source.store.rules.inspect(query);
-    // Every third source ignores `delta`, as release 0.5.0 does.
     const remote = (_: RegionId, query: RegionQuery | DeltaQuery) =>
-      "delta" in query && this.changes.length % 3 > 0
+      "delta" in query
         ? readDelta({ local: there } as unknown as RegionAccess, query)
         : there(query);
     const pin = subject.name;

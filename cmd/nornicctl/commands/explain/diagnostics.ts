@@ -29,8 +29,6 @@ export interface MemberDiagnostics {
   readonly id: string;
   /** Why the member did not respond. */
   readonly silent?: string;
-  /** The member responds, but runs a release that reports no diagnostics, so `health` is empty. */
-  readonly isOlder: boolean;
   readonly health: Json;
   readonly http?: string;
 }
@@ -49,10 +47,9 @@ export interface ClusterDiagnostics {
 export async function fetchDiagnostics(client: Client, nowMs: number): Promise<ClusterDiagnostics> {
   const response = await client.json("/admin/accounts");
   const members = Object.entries(response).map(([id, diagnostics]): MemberDiagnostics => {
-    const { silent, older, health, http } = object(diagnostics);
+    const { silent, health, http } = object(diagnostics);
     return {
       id,
-      isOlder: older === true,
       health: object(health),
       ...(typeof silent === "string" ? { silent } : {}),
       ...(typeof http === "string" ? { http } : {}),
@@ -69,18 +66,11 @@ export async function fetchDiagnostics(client: Client, nowMs: number): Promise<C
   return { nowMs, mode: own.health.mode, members, events, minutes: of<LatencyMinute>("pace") };
 }
 
-/**
- * Returns the member that reports being leader in the highest term. If the leader runs a release
- * without diagnostics, it is identified from its followers' reports.
- */
+/** Returns the member that reports being leader in the highest term. */
 export function leaderOf({ members }: ClusterDiagnostics): MemberDiagnostics | undefined {
-  const newest = members
+  return members
     .filter(({ health }) => health.isLeader === true)
     .sort((a, b) => Number(b.health.term) - Number(a.health.term))[0];
-  const named = members.find(
-    ({ id, isOlder }) => isOlder && members.some(({ health }) => health.leaderId === id),
-  );
-  return newest ?? named;
 }
 
 /** Formats a `nornicctl` command line that is directed at the member's HTTP endpoint, if known. */

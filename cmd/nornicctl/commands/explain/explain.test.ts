@@ -168,15 +168,6 @@ describe("nornicctl explain", () => {
     expect(await lags({ lagEntries: 5, appliedIndex: 4 })).toContain("still applying them");
   });
 
-  it("does not report a member of an older version as unreachable, or its cluster as leaderless", async () => {
-    const older = { older: true };
-    const n1 = { health: health("n1", { leaderId: "n2" }), failovers: [], pace: [] };
-    const leader = await explained({ n1, n2: older }, "leader");
-    expect(leader).toContain("n2 is the leader. Its version is too old to report since when.");
-    expect(await explained({ n1, n2: older }, "lag")).toContain("No node is lagging.");
-    expect(await explained({ n1, n2: older }, "writes")).toContain("no writes in the last 5 min");
-  });
-
   it("explains the lag of another region", async () => {
     const us = { region: "us", state: "asking", lagEntries: 3, lagMs: 9_000, reason: null };
     const eu = health("n2", { mode: "multi_region", isLeader: true, regions: [us] });

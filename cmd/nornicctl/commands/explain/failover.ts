@@ -60,10 +60,6 @@ export function explainLeader(cluster: ClusterDiagnostics): Explanation {
   }
   const leader = leaderOf(cluster);
   if (leader === undefined) return { topic: "leader", question, ...explainNoLeader(cluster) };
-  if (leader.isOlder) {
-    const line = `${leader.id} is the leader. Its version is too old to report since when.`;
-    return { topic: "leader", question, lines: [line] };
-  }
   const tenure = tenuresOf(cluster).findLast(({ began }) => began.node === leader.id);
   const since =
     tenure === undefined

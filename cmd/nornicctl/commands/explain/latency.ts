@@ -92,9 +92,6 @@ function lagOf(
     return { line, next: `start ${id}, or check its log` };
   }
   if (entries === 0) return undefined;
-  if (member.isOlder) {
-    return { line: `${id} is ${entries} entries behind. Its version is too old to report why.` };
-  }
   const behind = `${id} is ${entries} entries behind`;
   if (health.state !== "ready") {
     const line = `${behind}: it is ${health.state}${health.reason ? `, ${health.reason}` : ""}.`;
@@ -139,7 +136,7 @@ export function explainWrites(cluster: ClusterDiagnostics): Explanation {
     };
   }
   const writer = leader ?? cluster.members[0];
-  if (writer !== undefined && !writer.isOlder && writer.health.state !== "ready") {
+  if (writer !== undefined && writer.health.state !== "ready") {
     const lines = [`${writer.id} refuses writes: ${writer.health.reason ?? writer.health.state}.`];
     return { topic, question, lines, next: commandAt(writer, "status") };
   }

@@ -115,10 +115,9 @@ export async function withPeers(
       ? await surveyAfterLoss(system, {
           ...surveyorOf(config, self),
           seeds,
-          history,
           electionTimeoutMs: config.raft.electionTimeoutMs,
         })
-      : (await surveyMembers(system, config, self, seeds)).map((one) => peerCopies(one, history));
+      : (await surveyMembers(system, config, self, seeds)).map(peerCopies);
   const isUnlocated = stored === undefined && seeds.length === 0 && node.log.state !== "valid";
   if (isUnlocated && (lost.length > 0 || !(await wasSoleMember(inventory, loaded.config))))
     peers.push(...(lost.length > 0 ? lost : ["others"]).map(unlocatedPeer));

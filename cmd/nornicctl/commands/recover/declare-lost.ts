@@ -53,9 +53,7 @@ export function declareLost(
       throw needlessRecovery();
     const asked = yes && keep !== undefined ? others.filter(({ id }) => !lost.includes(id)) : [];
     const reports = await surveyMembers(system, loaded.config, member.self.id, asked);
-    const abandoned = reports.flatMap(
-      (report) => peerCopies(report, member.history.current()).copies.at(-1)?.history ?? [],
-    );
+    const abandoned = reports.flatMap((report) => peerCopies(report).copies.at(-1)?.history ?? []);
     return { lost, membership: newest?.membership ?? stored, abandoned };
   });
 }

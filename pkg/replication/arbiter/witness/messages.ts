@@ -10,7 +10,7 @@ import { nodeIds } from "../stored-lease.js";
  */
 export type WitnessRequest =
   | LeaseRequest
-  /** With `rehearsal`, the witness first tests its disk. Releases up to 0.6.0 ignore the field. */
+  /** With `rehearsal`, the witness first tests its disk. */
   | { readonly kind: "read"; readonly rehearsal?: true }
   /** Long poll: answered as soon as the record differs from `known`, or after `waitMs`. */
   | { readonly kind: "wait"; readonly known: LeaseRecord; readonly waitMs: number };

@@ -88,8 +88,6 @@ export class SharedSettings {
     const dueMs = this.#dueMs.set(id, Number.POSITIVE_INFINITY);
     const response = await this.#deps.request(id, { action: SHARED_SETTINGS_ACTION, args: {} });
     if (!(response instanceof ReplicationError)) reports.set(id, Object(response));
-    // An earlier release does not know the command, and counts as agreeing.
-    else if (response.code === "CONFLICT") reports.set(id, {});
     else dueMs.set(id, nowMs + RETRY_MS);
     const { difference } = this;
     if (difference !== undefined && difference !== this.#logged)

@@ -30,6 +30,10 @@ interface DeltaPage {
   readonly digest: number;
 }
 
+interface DeltaResult {
+  readonly pages: readonly DeltaPage[];
+}
+
 export interface DeltaSource {
   readonly region: RegionId;
   readonly pin: string;
@@ -41,7 +45,7 @@ export interface DeltaSource {
 export async function readDelta(
   access: Pick<StateReader, "local">,
   { range: { after: start, upTo }, pin, delta: { have, keys } }: DeltaQuery,
-): Promise<{ readonly pages: readonly DeltaPage[] }> {
+): Promise<DeltaResult> {
   const { deltaPagesMax, deltaEntitiesMax, messageCharsMax } = REGION_STREAM_LIMITS;
   const wanted = new Set(keys);
   const isSent = ({ key, isCovered }: HashedEntity): boolean => !isCovered || wanted.has(key);
@@ -122,18 +126,13 @@ async function* compareWindow(
   for (let after = start; after !== upTo; ) {
     const keys = rest.filter(({ isCovered }) => !isCovered).map(({ key }) => key);
     const query: DeltaQuery = { kind: "texts", range: { after, upTo }, pin, delta: { have, keys } };
-    const result: RegionResults["texts"] & { readonly pages?: readonly DeltaPage[] } =
-      await access.remote(region, query);
-    // Release 0.5.0 ignores `delta`, and sends one whole page.
-    const pages = result.pages ?? [{ ...result, digest: undefined }];
+    const { pages } = (await access.remote(region, query)) as unknown as DeltaResult;
     for (const page of pages) {
       const end = rest.findIndex(({ key }) => compareUtf8(key, page.upTo) > 0);
       const sent = new Map(page.entities);
       const own = rest.splice(0, end < 0 ? rest.length : end).filter(({ key }) => !sent.has(key));
-      const isOmitted = ({ isCovered }: OwnEntity): boolean =>
-        isCovered && page.digest !== undefined;
-      if (digestOf(own.filter(isOmitted)) === (page.digest ?? 0)) {
-        const absent = own.filter((entity) => !isOmitted(entity));
+      if (digestOf(own.filter(({ isCovered }) => isCovered)) === page.digest) {
+        const absent = own.filter(({ isCovered }) => !isCovered);
         yield* absentPages(absent.map(({ key }) => key));
         if (sent.size > 0) yield { entities: page.entities, closed: [] };
       } else yield* differingRange(access, region, pin, { after, upTo: page.upTo });

@@ -4,7 +4,6 @@ import { type ChangesMessage, type ChangesResponse, includes, seqOf } from "../c
 import type { RegionReply } from "../links.js";
 import { conflictOf, forkedVerdict, judge, type Side, type Verdict } from "./judge.js";
 import {
-  bareReport,
   conditionOf,
   type HistoryReport,
   isIsolated,
@@ -97,28 +96,21 @@ export class RegionGate {
     const { info, call } = this.#deps;
     const isCutOff = isIsolated(conditionOf(info()));
     const sent = isCutOff ? { ...message, contains: new Map(), runs: [] } : message;
-    const { answer, history } = await call(region, sent);
-    const report = history ?? ("have" in answer ? this.#bare(answer.have) : undefined);
+    const { answer, history: report } = await call(region, sent);
     if (report === undefined) return isCutOff && "have" in answer ? REFUSED : answer;
     const { conflict, own } = (await this.check({ region, report })).verdict;
     const isRefused = conflict !== undefined || own === "rewound" || isIsolated(report.condition);
     return isRefused || isCutOff ? REFUSED : answer;
   }
 
-  async take(
-    message: ChangesMessage,
-    history: HistoryReport | undefined,
-  ): Promise<ChangesResponse> {
+  async take(message: ChangesMessage, report: HistoryReport | undefined): Promise<ChangesResponse> {
     const { info, take } = this.#deps;
-    const report = history ?? this.#bare(message.contains);
     if (report === undefined) return FAILED;
     const side = { region: message.from, report };
     if (this.#isDoubtful(side)) return FAILED;
     const { conflict, own, split } = this.#hear(side, false).verdict;
     const isOpen = own === "intact" && conditionOf(info()) === "open" && !split?.isStale;
-    // An earlier release cannot decode the reason.
-    if (conflict !== undefined || !isOpen || isIsolated(report.condition))
-      return history === undefined ? FAILED : REFUSED;
+    if (conflict !== undefined || !isOpen || isIsolated(report.condition)) return REFUSED;
     if (info().history !== undefined) return this.#admit(side, message);
     return report.hasTimelines && message.runs.length > 0 ? FAILED : take(message);
   }
@@ -174,13 +166,9 @@ export class RegionGate {
     return answer;
   }
 
-  #bare(have: Vector): HistoryReport | undefined {
-    return this.#deps.info().history === undefined ? bareReport(have) : undefined;
-  }
-
   /** Whether the peer claims a change that has no nonce, and that no region has acknowledged. */
   #isDoubtful({ region, report }: Side): boolean {
-    if (this.#confirmed.has(region) || report.session === "") return false;
+    if (this.#confirmed.has(region)) return false;
     const info = this.#deps.info();
     if (isIsolated(conditionOf(info)) || report.condition === "copying") return false;
     const { self, have, floor, known, history } = info;

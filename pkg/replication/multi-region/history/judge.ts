@@ -62,24 +62,23 @@ function judgeRetained(own: Side, other: Side, wereBothEmpty: boolean): Verdict 
   const isNew = (own.report.have.size === 0 && !wereBothEmpty) || lacksBase(own, other);
   if (!lacksThere && (isNew || isOnOldDisk(own, other) || !canMerge(own, other)))
     return { own: "behind" };
-  // They began with different data. An earlier release does not say whether it did.
-  if (other.report.merge === undefined || (lacksBase(own, other) && lacksBase(other, own)))
+  // They began with different data.
+  if (lacksBase(own, other) && lacksBase(other, own))
     return { conflict: { kind: "foreign", origin: other.region }, own: "intact" };
   return { own: "intact", split: { lacksHere, isStale: staleWrites(other, own) !== undefined } };
 }
 
 /** One region's format level suffices, because the other one follows it. */
 function canMerge(a: Side, b: Side): boolean {
-  const both = [a.report.merge, b.report.merge];
-  return !both.includes(undefined) && both.some((merge) => merge?.isEnabled);
+  return a.report.merge.isEnabled || b.report.merge.isEnabled;
 }
 
 function isOnOldDisk({ report }: Side, other: Side): boolean {
-  return !includes(report.have, other.report.merge?.acknowledged ?? new Map());
+  return !includes(report.have, other.report.merge.acknowledged);
 }
 
 function lacksBase({ report }: Side, other: Side): boolean {
-  const base = other.report.merge?.base ?? null;
+  const base = other.report.merge.base;
   return base !== null && seqOf(report.have, base) === 0;
 }
 

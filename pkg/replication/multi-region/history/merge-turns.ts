@@ -7,7 +7,6 @@
  */
 
 import type { RegionId } from "../../../base/index.js";
-import type { RegionCondition } from "./report.js";
 
 export type MergeTurn = "idle" | "claiming" | "merging";
 
@@ -21,11 +20,4 @@ export function nextTurn(own: PeerTurn, peers: readonly PeerTurn[]): MergeTurn {
   const busy = peers.filter(({ turn }) => turn !== "idle");
   if (busy.some(({ region }) => region < own.region)) return "idle";
   return own.turn === "claiming" && busy.length === 0 ? "merging" : "claiming";
-}
-
-/** Reads the result of a `report` query. Release 0.5.0 sends none, and claims no turn. */
-export function readTurn(result: unknown, condition: RegionCondition): MergeTurn {
-  const { turn } = Object(result);
-  if (turn === "idle" || turn === "claiming" || turn === "merging") return turn;
-  return condition === "copying" ? "merging" : "idle";
 }

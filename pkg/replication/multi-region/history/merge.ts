@@ -9,7 +9,7 @@ import type { RegionAccess } from "../region-access.js";
 import type { StateReader } from "./copy.js";
 import { deltaPages } from "./delta.js";
 import type { Contact, RegionGate } from "./gate.js";
-import { type MergeTurn, nextTurn, type PeerTurn, readTurn } from "./merge-turns.js";
+import { type MergeTurn, nextTurn, type PeerTurn } from "./merge-turns.js";
 import { conditionOf, isIsolated, peersOf } from "./report.js";
 
 export interface StateMergeDeps {
@@ -125,7 +125,7 @@ export class StateMerge {
   /** A region that does not respond counts as idle, because it may never return. */
   #turnOf(region: RegionId): Promise<PeerTurn> {
     return this.#deps.access.request(region, { kind: "report" }).then(
-      ({ result, report }) => ({ region, turn: readTurn(result, report.condition) }),
+      ({ result }) => ({ region, turn: (result as Pick<PeerTurn, "turn">).turn }),
       () => ({ region, turn: "idle" }),
     );
   }
@@ -146,7 +146,7 @@ export class StateMerge {
     if (!this.#isMergeable(contact) || conditionOf(info) !== "open") return false;
     const lacking = [...report.floor].filter(([origin, seq]) => seqOf(have, origin) < seq);
     if (lacking.some(([origin]) => origin === region)) {
-      // Of two regions that merge each other, the lower id goes first. Release 0.5.0 relies on that.
+      // Of two regions that merge each other, the lower id goes first.
       const isMutual = seqOf(report.have, self) < seqOf(floor, self);
       return !(isMutual && region < self && report.condition === "open");
     }

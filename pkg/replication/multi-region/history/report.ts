@@ -19,8 +19,7 @@ export interface HistoryReport {
   readonly streams: readonly StreamIdentity[];
   /** See `RegionHistory.resolved`. */
   readonly resolved: readonly number[];
-  /** Undefined in a release that cannot merge two states. */
-  readonly merge?: MergeReport | undefined;
+  readonly merge: MergeReport;
 }
 
 interface MergeReport {
@@ -30,22 +29,6 @@ interface MergeReport {
   readonly base: RegionId | null;
   /** The changes that the report's recipient once had. If it lacks any, it runs on an old disk. */
   readonly acknowledged: Vector;
-}
-
-/** The report of a release that sends only its version vector. */
-export function bareReport(have: Vector): HistoryReport {
-  const none: Vector = new Map();
-  return {
-    session: "",
-    serial: 0,
-    condition: "open",
-    hasTimelines: false,
-    have,
-    floor: none,
-    collected: none,
-    streams: [],
-    resolved: [],
-  };
 }
 
 export function reportOf(

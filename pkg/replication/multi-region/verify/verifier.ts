@@ -28,7 +28,6 @@ export interface RegionVerifierDeps {
   info(): RegionInfo;
   applied(): LogIndex;
   problemWith(region: RegionId): HistoryProblem | undefined;
-  isEarlierRelease(region: RegionId): boolean;
   /** @throws ReplicationError unless the region's leader responds with a compatible history */
   assertCompatible(region: RegionId): Promise<void>;
   note(event: RegionEvent, region: RegionId, reason: string): void;
@@ -189,11 +188,10 @@ export class RegionVerifier {
     const problem = this.#deps.problemWith(region);
     const differences = this.differencesWith(region);
     const isDifferent = differences.length > 0 || (problem && problem.history !== "behind");
-    const otherwise = this.#deps.isEarlierRelease(region) ? "unsupported" : "unknown";
     const reason = (problem && diagnosisText(problem)) ?? error.message;
     return {
       region,
-      result: isDifferent ? "different" : otherwise,
+      result: isDifferent ? "different" : "unknown",
       reason,
       ...NOTHING,
       differences,

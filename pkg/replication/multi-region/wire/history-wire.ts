@@ -55,13 +55,11 @@ export function historyPayload(report: HistoryReport): PeerPayload {
     collected: [...report.collected],
     streams: report.streams.map(({ origin, id, timelines }) => ({ origin, id, timelines })),
     resolved: report.resolved,
-    ...(report.merge && {
-      merge: {
-        enabled: report.merge.isEnabled,
-        base: report.merge.base,
-        acknowledged: [...report.merge.acknowledged],
-      },
-    }),
+    merge: {
+      enabled: report.merge.isEnabled,
+      base: report.merge.base,
+      acknowledged: [...report.merge.acknowledged],
+    },
   };
 }
 
@@ -81,7 +79,7 @@ export function readHistory(all: PayloadFields): HistoryReport | undefined {
     collected: readPairs(fields, "collected"),
     streams: toStreams(fields.value("streams")),
     resolved,
-    merge: fields.value("merge") === undefined ? undefined : readMerge(fields.fields("merge")),
+    merge: readMerge(fields.fields("merge")),
   };
 }
 

@@ -41,7 +41,7 @@ export interface MessageMetadata {
   readonly query?: PeerQuery | undefined;
 }
 
-/** The fields of a response that earlier releases neither send nor read. */
+/** The fields of a response besides its answer. */
 export interface ResponseExtras {
   readonly history?: HistoryReport | undefined;
   /** The result of the request's query, or the cause if the response is `failed`. */
@@ -68,7 +68,7 @@ export function toChangesFrame(
 }
 
 /**
- * Decodes the metadata of a request. Older versions send none.
+ * Decodes the metadata of a request.
  * @throws ReplicationError `INVALID` naming the bad field
  */
 export function readMetadata(payload: PeerPayload): MessageMetadata {

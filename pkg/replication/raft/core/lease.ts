@@ -66,7 +66,7 @@ export function givePromise(turn: Turn, heartbeat: Heartbeat): HeartbeatResponse
 }
 
 /**
- * RA-15, RA-50: returns the peer's grant after its response. A release that confirms no promise
+ * RA-15, RA-50: returns the peer's grant after its response. A peer that confirms no promise
  * grants no read lease, and is assumed to have this leader's election timeout.
  */
 export function grantAfter(turn: Turn, { grant }: Peer, { at, promise }: HeartbeatResponse): Grant {

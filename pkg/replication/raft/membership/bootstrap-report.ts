@@ -17,8 +17,6 @@ export interface BootstrapReport {
   readonly firstMembership: Membership | null;
   /** The nodes with data that have contacted this node while it was empty. */
   readonly survivors: readonly string[];
-  /** The term of the last log entry. Earlier releases omit it. */
-  readonly lastTerm?: number;
 }
 
 export function encodeBootstrapReport(report: BootstrapReport): JsonValue {
@@ -28,14 +26,13 @@ export function encodeBootstrapReport(report: BootstrapReport): JsonValue {
     initial_voters: report.initialVoters,
     first_membership: report.firstMembership as JsonValue,
     survivors: report.survivors,
-    ...(report.lastTerm !== undefined && { last_term: report.lastTerm }),
   };
 }
 
 /** @returns undefined if the value is not a report */
 export function decodeBootstrapReport(value: JsonValue): BootstrapReport | undefined {
   const fields = (value ?? {}) as { readonly [name: string]: JsonValue | undefined };
-  const { disk, initial_voters: initialVoters, survivors, last_term: lastTerm } = fields;
+  const { disk, initial_voters: initialVoters, survivors } = fields;
   const state = STATES.find((name) => name === fields.state);
   if (state === undefined || typeof disk !== "string" || !isStrings(survivors)) return undefined;
   if (initialVoters !== null && !isStrings(initialVoters)) return undefined;
@@ -46,7 +43,6 @@ export function decodeBootstrapReport(value: JsonValue): BootstrapReport | undef
     initialVoters,
     firstMembership,
     survivors,
-    ...(typeof lastTerm === "number" && { lastTerm }),
   };
 }
 

@@ -4,7 +4,6 @@ import type { AdminCommand, AdminResult } from "../../driver/mode.js";
 import { callAdminCommand } from "../../driver/peers/admin-rpc.js";
 import { ReplicationError } from "../../errors.js";
 import { type PeerConnection, type Transport, TransportError } from "../../ports/index.js";
-import { lastPosition } from "../../progress/index.js";
 import type { Health } from "../../replicator.js";
 import { holdsNoData } from "../core/bootstrap.js";
 import { MEMBERS_MAX, type Membership } from "../core/membership.js";
@@ -99,7 +98,6 @@ export class Discovery {
       initialVoters: discovery.intent === "bootstrap" ? ids.sort() : null,
       firstMembership: isBootstrapLog(state) ? (state.configs[0]?.membership ?? null) : null,
       survivors: [...this.#survivors],
-      lastTerm: lastPosition(state.log).term,
     };
   }
 

@@ -31,7 +31,7 @@ export function toPlacement({ region, learner }: MemberSettings | AdminCommand["
   return placementOf({ region, learnerOnly: learner });
 }
 
-/** @returns undefined if the node does not respond, or runs a release without the action */
+/** @returns undefined if the node does not respond */
 export async function requestMemberSettings(
   connection: PeerConnection,
   timeoutMs: number,

@@ -19,7 +19,7 @@ export interface Seed {
 export interface SeedResponse {
   readonly seed: Seed;
   readonly health: Health;
-  /** Absent if the seed has a leader, is in a pair, or runs a release without the report. */
+  /** Absent if the seed has a leader, or is in a pair. */
   readonly report?: BootstrapReport | undefined;
 }
 
@@ -42,10 +42,8 @@ export async function surveySeed(
   if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
   if (health.leaderId !== null || health.mode === "ha_standby") return { seed, health };
   const report = await call(BOOTSTRAP_REPORT_ACTION);
-  if (!(report instanceof ReplicationError))
-    return { seed, health, report: decodeBootstrapReport(report) };
-  // An earlier release rejects the action with CONFLICT.
-  return report.code === "CONFLICT" ? { seed, health } : { seed, error: report.message };
+  if (report instanceof ReplicationError) return { seed, error: report.message };
+  return { seed, health, report: decodeBootstrapReport(report) };
 }
 
 /**

@@ -90,7 +90,7 @@ export type VerifyReply<Kind extends keyof VerifyAnswers = keyof VerifyAnswers> 
        */
       readonly quarantined: boolean;
       readonly result: VerifyAnswers[Kind];
-      /** Why a repair has failed. Earlier releases neither send nor read it. */
+      /** Why a repair has failed. */
       readonly failure?: string;
       /** The node is overruled. `result` then has placeholders, for leaders that do not read this. */
       readonly overruled?: true;

@@ -25,7 +25,7 @@ export interface Evidence {
 export interface ReviewedReplica {
   readonly node: NodeId;
   readonly stored: readonly number[];
-  /** Undefined if it did not respond, or runs a release that records no outcomes. */
+  /** Undefined if it did not respond, or records no outcomes. */
   readonly evidence: Evidence | undefined;
 }
 

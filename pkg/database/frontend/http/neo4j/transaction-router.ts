@@ -116,7 +116,7 @@ export class TransactionRouter {
     memberCalls?.call(holder, ABORT, { id, principal }, ABORT_TIMEOUT_MS).catch(() => {});
   }
 
-  /** The holder runs an older version, or is not a member. */
+  /** The holder is not a member, or has no HTTP interface. */
   #notForwarded(holder: string, id: string): QueryError {
     const { service, httpOf } = this.#context;
     const address = httpOf(holder);
