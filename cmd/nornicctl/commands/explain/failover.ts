@@ -90,7 +90,7 @@ function explainNoLeader({
   if (mode === "ha_standby" && here !== undefined) {
     return {
       lines,
-      next: `start ${names}; or, if ${names} ${silent.length > 1 ? "stay" : "stays"} stopped: ${commandAt(here, "promote --others-stopped")}`,
+      next: `start ${names}; or, if ${names} ${silent.length > 1 ? "stay" : "stays"} stopped: ${commandAt(here, "promote", "--others-stopped")}`,
     };
   }
   return { lines, next: `start ${names}; if ${disks} permanently lost: nornicctl recover --help` };
