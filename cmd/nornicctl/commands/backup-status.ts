@@ -7,7 +7,6 @@ export interface BackupStatus {
   readonly text: string;
   readonly isFailing: boolean;
   readonly warnings: readonly string[];
-  readonly report: Json;
 }
 
 /**
@@ -28,7 +27,6 @@ export async function backupStatus(client: Client, own: Json): Promise<BackupSta
     text: `${show(backup.url)}: ${state}`,
     isFailing: unconfigured !== undefined || backup.state === "failing",
     warnings: [...new Set(warnings.map(show))],
-    report: backup,
   };
 }
 

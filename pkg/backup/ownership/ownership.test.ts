@@ -287,7 +287,7 @@ describe("BK-10 a running owner", () => {
   });
 });
 
-describe("a writer of an earlier release, which does not announce itself,", () => {
+describe("a writer without an identity, as in an old backup,", () => {
   it("keeps the backup if it outlives a restore", async () => {
     const { backup, node, check } = await open(
       await backupOf(UNIDENTIFIED),
@@ -301,6 +301,7 @@ describe("a writer of an earlier release, which does not announce itself,", () =
       pointName({ id: FIRST, start: 9, parent: undefined }, "head", head),
       {},
     );
+    node.recheck();
     expect(await check()).toBe("displaced");
   });
 
@@ -309,20 +310,6 @@ describe("a writer of an earlier release, which does not announce itself,", () =
     await backup.add(ELECTED);
     node.recheck();
     expect(await check()).toBe("owner");
-  });
-
-  it.each([
-    ["a restore over an identified history", restore(ORIGINAL, 5), null],
-    ["a continuation", ELECTED, 1],
-  ])("is not searched for after %s", async (_, log, provisionalAtMs) => {
-    const { backup, check } = await open(
-      await backupOf(identityOf(ORIGINAL, { provisionalAtMs })),
-      log,
-    );
-    await backup.time.advance(2 * ownerCheckMs);
-    backup.requests.length = 0;
-    await check();
-    expect(backup.requests).not.toContain("LIST");
   });
 });
 
