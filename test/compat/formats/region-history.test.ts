@@ -46,14 +46,15 @@ it("a region's history operations and reports keep their bytes, and need format 
     expect(region.machine.region()?.history !== undefined).toBe(level === 8);
   }
   const { regions } = region.machine;
-  const history = { ...reportOf(regions.facts() as RegionInfo, "c1", 1), merge: undefined };
+  const history = reportOf(regions.facts() as RegionInfo, "c1", 1);
   const query = { kind: "summaries", range: { after: "n:", upTo: "n;" }, unless: null } as const;
   const { payload } = toChangesFrame(
     { from: EU, contains: new Map(), runs: [] },
     { history, query },
   );
   expect(readMetadata(payload)).toEqual({ history, query });
-  cases.request = JSON.stringify(payload);
+  // The fixture of merges pins the field `merge`.
+  cases.request = JSON.stringify(payload, (name, value) => (name === "merge" ? undefined : value));
   cases.summaries = JSON.stringify(regions.inspect(query));
   await region.machine.close();
   const stored = readStored(region.path, {
