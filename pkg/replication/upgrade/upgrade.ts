@@ -50,8 +50,8 @@ export interface UpgradeDeps {
 }
 
 /**
- * The admin command that queries a node's format level. Releases that predate format levels reject
- * it.
+ * The admin command that queries a node's format level. A state machine without format levels
+ * rejects it.
  */
 export const FORMAT_QUERY: AdminCommand = { action: "format", args: {} };
 const FINISH: AdminCommand = { action: "finish upgrade", args: {} };

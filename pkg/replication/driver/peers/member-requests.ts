@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from "../../../base/index.js";
-import { messageOf } from "../../../base/message-of.js";
+import { ReplicationError } from "../../errors.js";
 import type { PeerMessage } from "../../ports/index.js";
 import type { MemberRequest } from "../mode.js";
 import { callAdminCommand } from "./admin-rpc.js";
@@ -44,7 +44,11 @@ export function callMembers(
   const request = async ({ id, name: node }: NamedPeer): Promise<MemberReply> => {
     const result = await callAdminCommand(node, command, (message) => call(id, message, timeoutMs));
     if (typeof result === "string") return { node, body: result };
-    return { node, failure: "unreachable", reason: messageOf(result) };
+    // A member without a handler for the topic responds with `CONFLICT`.
+    if (result instanceof ReplicationError && result.code !== "CONFLICT")
+      return { node, failure: "unreachable", reason: result.message };
+    const reason = `${node} does not support the request`;
+    return { node, failure: "unsupported", reason };
   };
   return Promise.all(peers.filter(({ name }) => (recipient ?? name) === name).map(request));
 }
