@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
+import { requires } from "../../test/harness/prerequisites.js";
 import { printable, printableJson, printableText } from "./printable.js";
 import { sh } from "./shell.js";
 
@@ -10,7 +11,7 @@ const WORDS = [
   ...["é 日本 😀", "a\u202eb", "\u009b", "a\nb\n\n", "%s\\n\t", "\u{e0041}"],
 ];
 
-describe.skipIf(process.platform === "win32").each(["sh", "bash"])("%s", (shell) => {
+describe.each(["sh", "bash"])("%s", requires("linux"), (shell) => {
   const run = (lines: string[]) =>
     execFileSync(shell, { input: lines.map(printable).join("\n"), encoding: "utf8" })
       .split("\0")
