@@ -293,7 +293,7 @@ describe("files of other programs", () => {
     );
     expect(warnings).toEqual([
       expect.stringContaining("undirected"),
-      expect.stringContaining("markup"),
+      expect.stringContaining("drawing styles"),
     ]);
     expect(
       await node.values(
@@ -302,6 +302,18 @@ describe("files of other programs", () => {
     ).toEqual([
       [["B", "C"], { colour: "<red> &\nblue" }, "BACK", null],
       [["A"], { colour: "grün", n: [1, 2] }, "RELATED", { $float: 2 }],
+    ]);
+  });
+
+  it("keeps the groups of a nested GraphML graph", async () => {
+    const xml = `<graphml><graph><node id="g"><graph>
+      <node id="a"/><node id="b"><data key="parent">own</data></node>
+    </graph></node></graph></graphml>`;
+    await node.graph.import(node.file("nested.graphml", xml));
+    expect(await node.values("MATCH (n) RETURN properties(n) ORDER BY elementId(n)")).toEqual([
+      { parent: "g" },
+      { parent: "own", parent2: "g" },
+      {},
     ]);
   });
 
@@ -336,6 +348,7 @@ describe("files of other programs", () => {
       '{"type":"node","id":"1","label":"Person","name":"Ada"}',
       'unknown fields "label", "name"',
     ],
+    ["extra.json", '{"type":"node","id":"1","properties":{},"age":3}', "--ignore-extra-columns"],
     ["two.cypher", ":use a\nCREATE ();\n:use b\nCREATE ();", "the databases a and b"],
     ["graph.bin", "", "pass --format"],
   ])("rejects %s before it writes", async (name, content, message) => {
@@ -448,6 +461,32 @@ describe("the conventions of other programs", () => {
         '><data key="g"><y:Arc><y:EdgeLabel>go</y:EdgeLabel></y:Arc></data>',
       ),
       [[], { label: "Start" }, "RELATED", { label: "go" }],
+    ],
+    [
+      "GraphML's ports",
+      "g.graphml",
+      graphml(
+        "",
+        '<port name="in"><data key="volts">5</data></port><data key="volts">12</data>',
+        ' sourceport="in">',
+      ),
+      [[], { "in.volts": "5", volts: "12" }, "RELATED", { sourceport: "in" }],
+    ],
+    [
+      "XML in a value, and the user's data of yFiles",
+      "g.graphml",
+      graphml(
+        '<key id="u" attr.name="UserTags" y:attr.uri="u"/><key id="s" attr.name="NodeStyle" y:attr.uri="s"><default><x:Static/></default></key>',
+        '<data key="bio">a &lt; <b id="1">b</b>!</data><data key="s"><yjs:Shape/></data>',
+        '><data key="u"><y:Json>1</y:Json></data>',
+      ),
+      [[], { bio: 'a &lt; <b id="1">b</b>!' }, "RELATED", { UserTags: "<y:Json>1</y:Json>" }],
+    ],
+    [
+      "unknown JSON fields, on request",
+      "g.json --ignore-extra-columns",
+      '{"type":"node","id":"a","rank":1}\n{"type":"relationship","label":"R","start":"a","end":"a"}',
+      [[], {}, "R", {}],
     ],
     [
       "APOC's lists",

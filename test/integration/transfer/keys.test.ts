@@ -45,6 +45,15 @@ describe("endpoints", () => {
     );
   });
 
+  it("need a label if stored nodes of another label have such values", async () => {
+    await threeNodes();
+    await node.graph.query("UNWIND [1, 2] AS id CREATE (:Q {id: id})");
+    expect(await relate("from,to\n1,2\n")).toMatch(/^failed.*may refer to Q.*--from Q:from/s);
+    expect(await links()).toEqual([]);
+    await relate("from,to\n1,2\n", " --from P:from --to Q:to");
+    expect(await node.values("MATCH (a:P)-->(b:Q) RETURN [a.id, b.id]")).toEqual([[1, 2]]);
+  });
+
   it("are found among nodes that Cypher has created, unless two have the key", async () => {
     await node.graph.query("UNWIND [1, '2', 3, 3] AS id CREATE (:P {id: id})");
     expect(await relate("from,to\n1,2\n1,3\n", " --skip-bad-rows")).toMatch(/line 3: .*ambiguous/);

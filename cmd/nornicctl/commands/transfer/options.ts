@@ -78,7 +78,10 @@ function addCsvOptions(command: Command): void {
     .addOption(choice("--date-order <order>", "of dates such as 01/02/2026", ["dmy", "mdy"]))
     .option("--null <text>", "read CSV fields with this text as null")
     .option("--skip-lines <count>", "lines above the header; detected by default", lineCount)
-    .option("--ignore-extra-columns", "drop values beyond the header's columns")
+    .option(
+      "--ignore-extra-columns",
+      "drop values beyond the header's columns, and unknown JSON fields",
+    )
     .option("--pad-short-rows", "read the missing last fields of a row as null")
     .addOption(choice("--empty-rows <action>", "for rows without any value", ["keep", "skip"]))
     .addOption(

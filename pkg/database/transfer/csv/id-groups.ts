@@ -177,16 +177,10 @@ export class IdGroups {
       );
     if (files.some(hasColumn)) return true;
     const stored = nodes.flatMap(({ properties }) => Object.entries(properties));
-    if (
-      stored.some(
-        ([key, value]) =>
-          (property ? key === property : isKeyName(key)) && values.includes(valueText(value)),
-      )
-    )
-      this.#run.warn(
-        `column ${shown(name)} is read as ids of ${found.label}, although nodes of ${label} have such values too`,
-      );
-    return false;
+    return stored.some(
+      ([key, value]) =>
+        (property ? key === property : isKeyName(key)) && values.includes(valueText(value)),
+    );
   }
 }
 

@@ -80,7 +80,7 @@ export class GraphmlInput implements GraphInput {
     };
   }
 
-  #properties(data: readonly Datum[], captions: readonly string[]): Record<string, JsonValue> {
+  #properties(data: readonly Datum[], implied: Element["implied"]): Record<string, JsonValue> {
     const properties: Record<string, JsonValue> = {};
     const set = ({ name, text, key }: Datum) => {
       const value = propertyValue(name, text, key);
@@ -97,16 +97,16 @@ export class GraphmlInput implements GraphInput {
       this.#columns.set(`${type} ${name}`, { name, type });
     };
     data.forEach(set);
-    for (const text of captions) {
-      let name = "label";
-      for (let count = 2; Object.hasOwn(properties, name); count += 1) name = `label${count}`;
+    for (const [stem, text] of implied) {
+      let name = stem;
+      for (let count = 2; Object.hasOwn(properties, name); count += 1) name = `${stem}${count}`;
       set({ name, text, key: {} });
     }
     return properties;
   }
 
   #put(element: Element, keys: ReadonlyMap<string, Key>): Put {
-    const { kind, attributes, captions } = element;
+    const { kind, attributes, implied } = element;
     const isNode = kind === "node";
     const data = dataOf(element, keys);
     const attribute = isNode ? attributes.labels : attributes.label;
@@ -114,7 +114,7 @@ export class GraphmlInput implements GraphInput {
     const label = marker?.text.trim() ?? attribute;
     const properties = this.#properties(
       data.filter((one) => one !== marker),
-      captions,
+      implied,
     );
     const required = (name: string) => {
       const value = attributes[name];
@@ -143,9 +143,10 @@ const declaredType = (key: Attributes): string =>
 /** The element's own data, followed by the defaults that apply to it. */
 function dataOf({ kind, data }: Element, keys: ReadonlyMap<string, Key>): readonly Datum[] {
   const domain = kind === "node" ? "node" : "edge";
-  const all = data.map(([id, text]): Datum => {
+  const all = data.map(([id, text, port]): Datum => {
     const key = (keys.get(`${domain} ${id}`) ?? keys.get(id))?.attributes ?? {};
-    return { name: key["attr.name"] ?? id, text, key };
+    const name = key["attr.name"] ?? id;
+    return { name: port === undefined ? name : `${port}.${name}`, text, key };
   });
   for (const [id, { attributes: key, fallback }] of keys) {
     if (fallback === undefined || ![domain, "all"].includes(key.for ?? "all")) continue;

@@ -14,12 +14,33 @@ export interface Element {
   readonly line: number;
   readonly attributes: Attributes;
   /** A key may occur twice. */
-  readonly data: (readonly [key: string, text: string])[];
-  readonly captions: string[];
+  readonly data: (readonly [key: string, text: string, port: string | undefined])[];
+  /** What the file gives by structure or in a drawing, with the preferred name of its property. */
+  readonly implied: (readonly [name: string, text: string])[];
+}
+
+/** An open `data`, `desc` or `default` element. */
+interface Value {
+  readonly key: string;
+  text: string;
+  /** Its content, once that has an element. */
+  xml?: string;
+  isDrawing?: boolean;
+  depth: number;
 }
 
 /** The elements in which yEd and yFiles keep the text of a drawing. */
 const CAPTION = /^((Node|Edge|Attribute|Method)Label|Label\.Text)$/;
+
+const escaped = (text: string): string =>
+  text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll('"', "&quot;");
+
+/** yEd and yFiles mark their keys, and keep only the user's own data in `UserTags`. */
+const isDrawing = (key: Attributes, firstTag: string): boolean =>
+  key["attr.name"] !== "UserTags" &&
+  ("yfiles.type" in key || "y:attr.uri" in key || firstTag.startsWith("y:"));
+
+const local = (name: string): string => name.slice(name.indexOf(":") + 1);
 
 /** Turns the parser's events into keys and elements. */
 export class Scanner {
@@ -32,8 +53,9 @@ export class Scanner {
   readonly #open: Element[] = [];
   #complete: Element[] = [];
   #key: Key | undefined;
-  /** The open `data` or `default` element. Its text is undefined if it contains markup. */
-  #value: { readonly key: string; text: string | undefined; depth: number } | undefined;
+  #value: Value | undefined;
+  /** The names of the open ports, which may be nested. */
+  readonly #ports: string[] = [];
   #caption: { text: string; readonly depth: number } | undefined;
   /** A group of yEd has one drawing for its open state and one for its closed state. */
   #drawings: { readonly depth: number; readonly active: number; current: number } | undefined;
@@ -43,17 +65,17 @@ export class Scanner {
     this.#file = file;
     this.#warn = warn;
     const onText = (text: string) => {
-      if (this.#value?.text !== undefined) this.#value.text += text;
-      else if (this.#caption && this.#caption.depth === this.#value?.depth)
-        this.#caption.text += text;
+      const value = this.#value;
+      if (value === undefined) return;
+      if (value.xml === undefined) value.text += text;
+      else value.xml += escaped(text);
+      if (this.#caption?.depth === value.depth) this.#caption.text += text;
     };
-    const local = (name: string) => name.slice(name.indexOf(":") + 1);
     const parser = this.#parser;
     parser.ontext = onText;
     parser.oncdata = onText;
-    parser.onopentag = ({ name, attributes }) =>
-      this.#onOpen(local(name), attributes as Attributes);
-    parser.onclosetag = (name) => this.#onClose(local(name));
+    parser.onopentag = ({ name, attributes }) => this.#onOpen(name, attributes as Attributes);
+    parser.onclosetag = (name) => this.#onClose(name);
     parser.onerror = ({ message }) =>
       this.#fail(`it is not well-formed XML: ${message.split("\n")[0]}`);
   }
@@ -76,32 +98,43 @@ export class Scanner {
     throw inputError(this.#file, `line ${this.#parser.line + 1}: ${message}`, "correct the file");
   }
 
-  #onOpen(name: string, attributes: Attributes): void {
+  #onOpen(tag: string, attributes: Attributes): void {
+    const name = local(tag);
     if (!this.#hasRoot && name !== "graphml")
       this.#fail(`the root element is ${name}, not graphml`);
     this.#hasRoot = true;
     if (attributes.edgedefault === "undirected" || attributes.directed === "false")
       this.#warn("each undirected edge is one relationship, from its source to its target");
-    if (this.#value !== undefined) {
-      this.#value.depth += 1;
-      this.#value.text = undefined;
-      this.#onMarkup(name, attributes, this.#value.depth);
-    } else if (name === "desc" && this.#open.length > 0)
+    if (this.#value !== undefined) this.#onMarkup(this.#value, tag, attributes);
+    else if (name === "desc" && this.#open.length > 0)
       this.#value = { key: name, text: "", depth: 0 };
-    else if (name === "data" || name === "default")
-      this.#value = { key: attributes.key ?? "", text: "", depth: 0 };
-    else if (name === "key") {
+    else if (name === "data" || name === "default") {
+      const key = name === "data" ? attributes.key : this.#key?.attributes.id;
+      this.#value = { key: key ?? "", text: "", depth: 0 };
+    } else if (name === "key") {
       this.#key = { attributes };
       this.keys.set(attributes.id ?? "", this.#key);
     } else if (name === "node" || name === "edge") {
       const kind = name === "node" ? name : "relationship";
-      if (this.#open.length > 0) this.#warn("nested graphs are flattened");
-      this.#open.push({ kind, line: this.#parser.line + 1, attributes, data: [], captions: [] });
+      const { sourceport, targetport } = attributes;
+      const parent = name === "node" ? this.#open.at(-1)?.attributes.id : undefined;
+      const implied = Object.entries({ parent, sourceport, targetport }).filter(
+        (one): one is [string, string] => one[1] !== undefined,
+      );
+      this.#open.push({ kind, line: this.#parser.line + 1, attributes, data: [], implied });
     } else if (name === "hyperedge" || name === "locator") this.#fail(`${name} is not supported`);
-    else if (name === "port") this.#warn("ports are ignored");
+    else if (name === "port") this.#ports.push(attributes.name ?? "");
   }
 
-  #onMarkup(name: string, attributes: Attributes, depth: number): void {
+  #onMarkup(value: Value, tag: string, attributes: Attributes): void {
+    value.depth += 1;
+    value.isDrawing ??= isDrawing(this.keys.get(value.key)?.attributes ?? {}, tag);
+    const list = Object.entries(attributes).map(([key, text = ""]) => ` ${key}="${escaped(text)}"`);
+    value.xml = `${value.xml ?? escaped(value.text)}<${tag}${list.join("")}>`;
+    if (value.isDrawing) this.#onDrawing(local(tag), attributes, value.depth);
+  }
+
+  #onDrawing(name: string, attributes: Attributes, depth: number): void {
     const drawings = this.#drawings;
     if (name === "Realizers")
       this.#drawings = { depth, active: Number(attributes.active ?? 0), current: -1 };
@@ -113,10 +146,12 @@ export class Scanner {
       this.#caption = { text: attributes.Text ?? "", depth };
   }
 
-  #onClose(name: string): void {
+  #onClose(tag: string): void {
+    const name = local(tag);
     const value = this.#value;
     if (value === undefined) {
       if (name === "node" || name === "edge") this.#complete.push(this.#open.pop() as Element);
+      else if (name === "port") this.#ports.pop();
       else if (name === "key") {
         const { attributes } = this.#key as Key;
         this.keys.set(`${attributes.for} ${attributes.id}`, { attributes });
@@ -124,18 +159,19 @@ export class Scanner {
     } else if (value.depth > 0) {
       if (this.#caption?.depth === value.depth) {
         const text = this.#caption.text.trim();
-        if (text !== "") this.#open.at(-1)?.captions.push(text);
+        if (text !== "") this.#open.at(-1)?.implied.push(["label", text]);
         this.#caption = undefined;
       }
+      value.xml += `</${tag}>`;
       value.depth -= 1;
     } else {
       this.#drawings = undefined;
       this.#value = undefined;
       const owner = this.#open.at(-1);
-      if (value.text === undefined)
-        this.#warn("data with XML markup, such as drawing styles, is ignored, except for captions");
-      else if (name === "default" && this.#key !== undefined) this.#key.fallback = value.text;
-      else if (owner !== undefined) owner.data.push([value.key, value.text]);
+      const text = value.xml ?? value.text;
+      if (value.isDrawing) this.#warn("drawing styles are ignored, except for captions");
+      else if (name === "default" && this.#key !== undefined) this.#key.fallback = text;
+      else if (owner !== undefined) owner.data.push([value.key, text, this.#ports.at(-1)]);
       else this.#warn("the data of the graph itself is ignored");
     }
   }

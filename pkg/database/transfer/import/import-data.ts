@@ -27,7 +27,6 @@ const CSV = [
   "dateOrder",
   "null",
   "skipLines",
-  "ignoreExtraColumns",
   "spreadsheet",
 ] as const;
 const GRAPH_CSV = ["arrayDelimiter", "idType"] as const;
@@ -94,6 +93,7 @@ async function importFile(run: ImportRun, path: string): Promise<void> {
   if (format === "csv") return importCsvGraph(run, [[undefined, { file: path }]]);
   rejectOptions(options, [...CSV, ...GRAPH_CSV], subject);
   if (format === "jsonl" || format === "apoc") return importJsonl(run, path);
+  rejectOptions(options, ["ignoreExtraColumns"], subject);
   if (format !== "graphml") rejectOptions(options, ["only", "append", ...GRAPH], subject);
   if (format === "cypher") return importCypher(run, path);
   if (format === "graphml") {

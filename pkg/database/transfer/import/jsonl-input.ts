@@ -157,15 +157,14 @@ export class JsonlInput implements GraphInput {
     }
   }
 
-  /** Beside `properties`, an unknown field is metadata. Without it, the field is probably data. */
   #checkFields(fields: Fields): void {
     const known = KNOWN_FIELDS[fields.type as EntityKind];
     const unknown = Object.keys(fields).filter((name) => !known.includes(name));
     if (unknown.length === 0) return;
     const list = unknown.map(shown).join(", ");
-    if (fields.properties === undefined || unknown.some((name) => /^labels?$/i.test(name)))
+    if (!this.#run.options.ignoreExtraColumns)
       throw new RecordError(
-        `it has the unknown fields ${list}; a ${fields.type} has ${known.join(", ")}`,
+        `it has the unknown fields ${list}; a ${fields.type} has ${known.join(", ")}. Move them into "properties", or drop them with --ignore-extra-columns`,
       );
     this.#run.warn(`${this.#file.path}: ignored the unknown fields ${list}`);
   }
