@@ -178,6 +178,15 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     ];
   }
 
+  /** @throws ReplicationError `INVALID` while a command could compute with a missing field */
+  checkFields(): void {
+    if (this.#fields.defect === undefined) return;
+    // A command that was already logged may have assigned the field.
+    this.#fields.review(this.#state);
+    const { defect } = this.#fields;
+    if (defect) throw new ReplicationError("INVALID", `the command was not sent: ${defect}`);
+  }
+
   applyBatch(
     entries: readonly Entry[],
     reportProgress = () => {},

@@ -49,14 +49,11 @@ export class InitialFields<State extends object> {
     this.#missing = this.#missing.filter((path) => expected.has(nameOf(path)));
     if (this.#missing.length === 0) return;
     const fields = this.#missing.slice(0, NAMED_MAX).map(nameOf).join(", ");
-    this.defect = `the stored state lacks fields of initial(): ${fields}. initial() does not change stored data; set version: ${newestVersion + 1} and assign them in migrate(state, version)`;
+    this.defect = `the stored state lacks fields of initial(): ${fields}. initial() does not change stored data; set version: ${newestVersion + 1} and assign them in migrate(state, version), or remove them from initial()`;
     if (this.defect !== before)
-      this.#logger.log(
-        "warn",
-        "state_field_missing",
-        `Commands may fail or compute NaN: ${this.defect}`,
-        { fields },
-      );
+      this.#logger.log("error", "state_field_missing", `Commands are refused: ${this.defect}`, {
+        fields,
+      });
   }
 
   /** The fields that a snapshot of the state lists as removed. */

@@ -56,7 +56,7 @@ interface Header {
   readonly isEmpty?: boolean;
   /** From format level 9. */
   readonly commands?: string[];
-  /** See `InitialFields`. It affects only a warning, and earlier releases ignore it. */
+  /** See `InitialFields`. It affects no logged command, and earlier releases ignore it. */
   readonly removedFields?: readonly string[];
 }
 

@@ -158,9 +158,8 @@ export class StateMachineNode<State extends object, Command, Result>
         if (step.isPending) await awaitSharedStep(step, left?.().timeoutMs, this.#time.timers);
     }
     const { definition } = this.#machine;
-    const context = { version: this.version, logger: this.#logger };
     const encoded = definition.validate
-      ? andThen(validateCommand(definition, command, context), (valid) => this.#encode(valid))
+      ? andThen(validateCommand(definition, command, this.version), (valid) => this.#encode(valid))
       : this.#encode(command);
     const receipt = await this.#queue.send(encoded, left?.() ?? options, (data, hold) =>
       this.#machine.quarantine.isActive
@@ -179,6 +178,7 @@ export class StateMachineNode<State extends object, Command, Result>
       throw new ReplicationError("INVALID", message, { field: "command" });
     }
     this.#rollout.check(command);
+    this.#machine.checkFields();
     return Buffer.from(JSON.stringify(command));
   }
 

@@ -1,11 +1,9 @@
 import { isError } from "../base/built-ins.js";
 import { type Awaitable, andThen, isPromiseLike } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
-import { warnOnce } from "../replication/options/checker.js";
-import type { Logger } from "../runtime/index.js";
 import { encodeRejection, withDeclaredClass } from "./application-error.js";
 import type { AnyDefinition } from "./application-state.js";
-import { CHECKS, type ErrorClass, rejectionOf, type SchemaResult } from "./definition.js";
+import { type ErrorClass, rejectionOf, type SchemaResult } from "./definition.js";
 
 const ISSUES_SHOWN = 5;
 const AMBIGUOUS =
@@ -20,19 +18,13 @@ const REPORT_FIELDS = [...FLAGS, "data", "value", "output", "error", "errors", "
  * @throws ReplicationError `INVALID`, or the code passed to `reject`
  */
 export function validateCommand(
-  definition: Pick<AnyDefinition<object>, "validate" | "errors" | typeof CHECKS>,
+  definition: Pick<AnyDefinition<object>, "validate" | "errors">,
   command: unknown,
-  { version, logger }: { readonly version: number; readonly logger: Logger },
+  version: number,
 ): Awaitable<unknown> {
-  const { validate, [CHECKS]: isChecking } = definition;
+  const { validate } = definition;
   if (validate === undefined) return command;
-  const judge = (verdict: unknown): unknown => {
-    if (verdict !== null || command === null) return accept(command, verdict);
-    if (isChecking) throw new Error(AMBIGUOUS);
-    // Released validators return a message or null, and must keep accepting their commands.
-    warnOnce(logger, "validate_ambiguous", `${AMBIGUOUS}. The command is accepted`);
-    return command;
-  };
+  const judge = (verdict: unknown): unknown => accept(command, verdict);
   try {
     // Some schemas are functions too.
     const valid =
@@ -58,6 +50,7 @@ function outputOf({ value, issues }: SchemaResult): unknown {
 
 function accept(command: unknown, verdict: unknown): unknown {
   if (verdict === false) throw new Error("validate() returned false");
+  if (verdict === null && command !== null) throw new Error(AMBIGUOUS);
   if (isError(verdict)) throw verdict;
   if (typeof verdict === "string" && verdict !== command) throw new Error(verdict);
   if (typeof verdict === "object" && verdict !== null) checkReport(verdict, Object(command));

@@ -142,6 +142,11 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy:
       "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_LOCAL_FILES",
   },
+  state_field_missing: {
+    ...ERROR,
+    isReason: true,
+    remedy: "raise the version, and assign the fields in migrate",
+  },
   application_unassigned: {
     ...ERROR,
     remedy: "start a voter with nornic-replication run, then run nornicctl transfer-leader ID",
@@ -182,7 +187,6 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   not_examined: { severity: "unknown", remedy: "run nornicctl doctor on that node" },
   settings_differ: { ...NOTICE, remedy: "give all nodes the same settings" },
   snapshot_incomplete: { ...NOTICE, remedy: "correct snapshot() and restore(), and restart" },
-  state_field_missing: { ...NOTICE, remedy: "raise the version, and assign the fields in migrate" },
   command_failed: {
     ...NOTICE,
     remedy:

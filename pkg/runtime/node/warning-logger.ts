@@ -8,7 +8,6 @@ const USAGE_EVENTS = [
   "option_ignored",
   "option_renamed",
   "setting_without_effect",
-  "validate_ambiguous",
   "state_returned",
   "rebuilds_repeated",
 ];

@@ -18,7 +18,6 @@ import {
   openReplicator,
   openStateMachine,
   storage,
-  withChecks,
 } from "../../harness/library.js";
 import { ROOT } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
@@ -282,18 +281,11 @@ describe("options of calls", () => {
 });
 
 describe("validate", () => {
-  it("accepts null with one warning, and rejects it in checking mode", async () => {
-    const definition = { ...list, validate: (item) => (item < 0 ? "negative" : null) };
-    const lines: LogLine[] = [];
-    const node = await closing(
-      openStateMachine(definition, { dataDir, logger: recordingLogger(lines) }),
-    );
-    await node.apply(1);
-    expect((await node.apply(2)).result).toBe(2);
-    expect(lines.filter(({ event }) => event === "validate_ambiguous")).toHaveLength(1);
-    await node.close();
-    const checked = await closing(openStateMachine(withChecks(definition), { dataDir }));
-    await expect(checked.apply(3)).rejects.toThrow("validate() returned null");
+  it("rejects null, which may mean no match, before the command is logged", async () => {
+    const validate = (item) => /^\d+$/.exec(item);
+    const node = await closing(openStateMachine({ ...list, validate }, { dataDir }));
+    await expect(node.apply(-1)).rejects.toThrow(/not sent: validate\(\) returned null/);
+    expect((await node.apply(2)).result).toBe(1);
   });
 
   it("rejects the failures of validation libraries, but not a copy of the command", async () => {

@@ -111,7 +111,7 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
   });
 
   it(
-    "SM-28 a start names a field that only initial() has, and a migration supplies it",
+    "SM-28 a field that only initial() has stops commands until a migration supplies it",
     repetition(mode !== "standalone"),
     async () => {
       const cluster = await ReleaseCluster.of(mode, store);
@@ -125,14 +125,15 @@ describe.each(["standalone", "raft", "ha_standby"] as const)("in %s", (mode) => 
         expect((await cluster.health("a")).reason).toMatch(
           /lacks.*migrations.*version: 2.*migrate/,
         );
-        await expect(cluster.apply(set("k"))).rejects.toThrow("not applied");
+        await expect(cluster.apply(set("k"))).rejects.toThrow(/not sent.*lacks.*migrations/);
+        expect(await cluster.read(keysOf)).toEqual(cluster.each(["before"]));
       }
-      expect(cluster.events("warn")).toContain("state_field_missing");
+      expect(cluster.events("error")).toContain("state_field_missing");
       cluster.lines.length = 0;
       const migrate = (state: Store): Store => ({ ...state, migrations: [] });
       await cluster.deploy(cluster.names, { ...edited, version: 2, migrate }, "close");
       expect(await cluster.apply(set("k"))).toMatchObject({ result: 1 });
-      expect(cluster.events("warn")).not.toContain("state_field_missing");
+      expect(cluster.events("error")).not.toContain("state_field_missing");
     },
   );
 });
