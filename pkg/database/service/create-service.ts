@@ -95,6 +95,7 @@ class NodeService extends NodeAdminService implements Service {
   readonly #largeCommands: BudgetQueue;
   readonly #calls: CallQueue;
   readonly #users: UserDirectory;
+  #guard: Parameters<Service["guardWrites"]>[0] | undefined;
   readonly #feed: ChangeFeed;
   readonly #conflictMetrics: ConflictMetrics | undefined;
   readonly #adminActions: AdminActions;
@@ -135,6 +136,10 @@ class NodeService extends NodeAdminService implements Service {
       receipt,
       bookmark: this.bookmark(receipt),
     };
+  }
+
+  guardWrites(guard: Parameters<Service["guardWrites"]>[0]): void {
+    this.#guard = guard;
   }
 
   writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt> {
@@ -327,6 +332,8 @@ class NodeService extends NodeAdminService implements Service {
     options: WriteOptions,
     hold?: HoldQueue,
   ): Promise<Receipt> {
+    const guarded = this.#guard?.(operations);
+    if (guarded) return guarded.then(() => this.#submit(operations, command, options));
     const { transactions } = this.#deps;
     const isCommit = options.isQuery && options.client === undefined;
     if (isCommit || transactions === undefined)

@@ -12,6 +12,7 @@ import type {
   GraphNode,
   LevelFeature,
   NodeQuery,
+  Operation,
   OperationResult,
   Page,
   RowCommand,
@@ -113,6 +114,9 @@ export interface Service extends AdminService {
 
   /** Commits a write set that the query layer has validated and encoded. Needs format level 8. */
   writeCreations(batch: CreationBatch, options: RowWriteOptions): Promise<Receipt>;
+
+  /** Makes each later `write` wait for the promise that `guard` returns for it, if any. */
+  guardWrites(guard: (operations: readonly Operation[]) => Promise<void> | undefined): void;
 
   /**
    * Atomically changes rows of SQL tables. The command must come from the SQL layer, never directly

@@ -108,7 +108,7 @@ describe.each(["$id", "$$id"])("a property called %s", (name) => {
   });
 });
 
-it("rules that an earlier version stored without the escape are rebuilt or reported", async () => {
+it("rules that an earlier version stored without the escape are rebuilt, or refuse writes", async () => {
   const dataDir = mkdtempSync(path.join(tmpdir(), "schema-"));
   let graph = await openGraph({ dataDir });
   onTestFinished(async () => {
@@ -118,10 +118,12 @@ it("rules that an earlier version stored without the escape are rebuilt or repor
   const column = async (text: string) =>
     (await graph.query(text)).records.map((record) => Object.values(record).join(" ")).sort();
   await graph.query("CREATE (:Clean {`$id`: 1}), (:Dirty {`$id`: 1}), (:Dirty {`$id`: 1})");
+  await graph.query("CREATE (:Old {`$no`: 1}), (:Old {`$no`: 1})");
   await graph.replicator.apply(
     encodeOperations([
       { op: "create_index", label: "Dirty", property: "$id" },
       { op: "create_schema", name: "clean", type: "unique", label: "Clean", properties: ["$id"] },
+      { op: "create_schema", name: "old", type: "unique", label: "Old", properties: ["$no"] },
       { op: "create_schema", name: "dirty", type: "unique", label: "Dirty", properties: ["$id"] },
     ]),
   );
@@ -136,10 +138,23 @@ it("rules that an earlier version stored without the escape are rebuilt or repor
   expect(await column(count)).toEqual(["2"]);
   await expect(graph.query("CREATE (:Clean {`$id`: 1})")).rejects.toThrow('constraint "clean"');
 
+  for (const write of [
+    () => graph.put("x", { labels: ["Dirty"], properties: { $id: 1 } }),
+    () => graph.query("UNWIND range(1, 300) AS n CREATE (:Dirty {`$id`: 1})"),
+    () => graph.query("MATCH (n:Clean) SET n:Dirty"),
+    () => graph.query("MATCH (n:Dirty) SET n.`$id` = 2"),
+  ])
+    await expect(write()).rejects.toThrow(/constraint "dirty" has not been enforced/);
+  await graph.query("MATCH (n:Dirty) SET n.other = 1 CREATE (:Other {`$id`: 1})");
+  expect(await column(count)).toEqual(["2"]);
+  await graph.query("DROP CONSTRAINT old");
+  await graph.query("CREATE (:Old {`$no`: 1})");
+
   await graph.query("MATCH (n:Dirty) WITH n LIMIT 1 DELETE n");
   await graph.query(
     "CREATE CONSTRAINT dirty IF NOT EXISTS FOR (n:Dirty) REQUIRE n.`$id` IS UNIQUE",
   );
+  await graph.put("y", { labels: ["Dirty"], properties: { $id: 2 } });
   await expect(graph.put("x", { labels: ["Dirty"], properties: { $id: 1 } })).rejects.toThrow(
     'constraint "dirty"',
   );

@@ -1,6 +1,6 @@
 import { invariant, NO_POSITION, type Position } from "../../../base/index.js";
 import type { ReadLevel, Replicator } from "../../../replication/index.js";
-import { delay, type Random, type RuntimeDeps } from "../../../runtime/index.js";
+import type { Random, RuntimeDeps } from "../../../runtime/index.js";
 import { readAtBookmark } from "../../../storage/graph/queries.js";
 import type { SqliteStorage } from "../../../storage/index.js";
 import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
@@ -12,7 +12,7 @@ import {
   openBudgets,
   type SharedBudgets,
 } from "../memory-budgets.js";
-import { needsSchemaRepair, repairSchema } from "../migrations/schema-repair.js";
+import { startSchemaRepair } from "../migrations/schema-repair.js";
 import type { QueryPool } from "../query-pool.js";
 import { InlineRunner } from "./inline/inline-runner.js";
 import type { LocalHost } from "./local-host.js";
@@ -24,7 +24,10 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
   readonly storage: SqliteStorage;
   readonly transactions: TransactionManager;
-  readonly service: Pick<Service, "writeCreations" | "write" | "authenticator" | "beginUsers">;
+  readonly service: Pick<
+    Service,
+    "writeCreations" | "write" | "guardWrites" | "authenticator" | "beginUsers"
+  >;
   /** The default read consistency level. */
   readonly readLevel: ReadLevel;
   /**
@@ -55,9 +58,16 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
   const inline = parts.threads === "worker" ? inlineRunner(parts) : undefined;
   const isMultiRegion = replicator.mode() === "multi_region" && storage.regions !== undefined;
   const closing = new AbortController();
-  let repair = startSchemaRepair(parts, closing.signal)?.then(() => {
-    repair = undefined;
+  const { signal } = closing;
+  const guard = startSchemaRepair({
+    path: storage.path,
+    catchUp: async () => storage.committed(await replicator.read("LEADER", { signal })),
+    write: (operations) => service.write(operations, { signal }),
+    timers,
+    logger: parts.logger,
+    signal,
   });
+  if (guard) service.guardWrites(guard);
   void startVectorPreload(parts, host, closing.signal);
   let cacheFull = parts.budgets?.cacheFull;
   return new Queries({
@@ -88,7 +98,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     },
     committed: (at) => storage.committed(at),
     write: async (operations, { requestId, timeoutMs, signal, claim, durability, term }) => {
-      if (repair !== undefined) await Promise.race([repair, delay(timers, REPAIR_WAIT_MS)]);
+      if (guard && "data" in operations) await guard(operations);
       const options = { requestId, timeoutMs, signal, claim, durability, term, isQuery: true };
       if ("data" in operations) return service.writeCreations(operations, options);
       const { receipt } = await service.write(operations, options);
@@ -104,24 +114,6 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     clock,
     timers,
     random,
-  });
-}
-
-/** How long a commit waits for the repair, so that it meets the rebuilt constraints. */
-const REPAIR_WAIT_MS = 1_000;
-
-function startSchemaRepair(
-  { replicator, storage, service, timers, logger }: OpenQueriesParts,
-  signal: AbortSignal,
-): Promise<void> | undefined {
-  if (!needsSchemaRepair(storage.path)) return undefined;
-  return repairSchema({
-    path: storage.path,
-    catchUp: async () => storage.committed(await replicator.read("LEADER", { signal })),
-    write: (operations) => service.write(operations, { signal }),
-    timers,
-    logger,
-    signal,
   });
 }
 

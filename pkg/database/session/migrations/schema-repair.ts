@@ -9,6 +9,7 @@ import {
   type SchemaRule,
   schemaRules,
 } from "../cypher/schema-rules.js";
+import { guardConstraints } from "./failed-constraints.js";
 
 const RETRY_MS = 200;
 
@@ -23,13 +24,27 @@ interface RepairDeps {
   readonly signal: AbortSignal;
 }
 
-export function needsSchemaRepair(path: string): boolean {
+/** How long a write waits for the repair, so that it meets the rebuilt constraints. */
+const REPAIR_WAIT_MS = 1_000;
+
+/** @returns the check of later writes, if the store has a rule to repair */
+export function startSchemaRepair(
+  deps: RepairDeps,
+): ReturnType<typeof guardConstraints> | undefined {
+  let rules: readonly SchemaRule[];
   try {
-    return ineffectiveRules(path).length > 0;
+    rules = ineffectiveRules(deps.path);
   } catch {
     // A new store has no state yet, and a corrupt one is reported by its first read.
-    return false;
+    return undefined;
   }
+  if (rules.length === 0) return undefined;
+  const repair = repairSchema(deps);
+  return guardConstraints(rules, async () => {
+    await Promise.race([repair, delay(deps.timers, REPAIR_WAIT_MS)]);
+    await deps.catchUp();
+    return ineffectiveRules(deps.path);
+  });
 }
 
 /**
@@ -37,7 +52,7 @@ export function needsSchemaRepair(path: string): boolean {
  * with ordinary schema operations that every member can apply. It waits for a leader. A constraint
  * that the data violates is kept and reported. Never rejects.
  */
-export async function repairSchema(deps: RepairDeps): Promise<void> {
+async function repairSchema(deps: RepairDeps): Promise<void> {
   const { timers, logger, signal } = deps;
   const violated = new Set<string>();
   const next = () => ineffectiveRules(deps.path).find(({ name }) => !violated.has(name));
@@ -63,8 +78,8 @@ async function rebuild(rule: SchemaRule, { write, logger }: RepairDeps): Promise
     return true;
   } catch (error) {
     if (!(error instanceof ReplicationError && error.code === "CONSTRAINT_VIOLATED")) throw error;
-    const message = `[query] ${what} has no effect and cannot be rebuilt: ${error.message}. Correct the data and run its CREATE CONSTRAINT again`;
-    logger.log("warn", "constraint_ineffective", message);
+    const message = `[query] ${what} has no effect and cannot be rebuilt: ${error.message}. Writes that it covers are refused until you correct the data and run its CREATE CONSTRAINT again, or drop it`;
+    logger.log("error", "constraint_ineffective", message);
     return false;
   }
 }
