@@ -74,7 +74,7 @@ export const SETTINGS = {
   ),
   sqlite_file: optional(
     path,
-    "Path that an application opens with its SQLite driver, and for which it gets the replicated database. An existing file is adopted. The default of `data_dir` is then this path with `.nornic` appended, unless `./data` exists.",
+    "Path that an application opens with its SQLite driver, and for which it gets the replicated database. An existing file is adopted. The default of `data_dir` is then this path with `.nornic` appended, unless the file is in `./data`.",
   ),
   files: optional(
     list(path),

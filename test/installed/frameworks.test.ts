@@ -66,7 +66,7 @@ it("next dev keeps its node when the module that opens it is edited", async () =
     expect(await post("/visits")).toEqual([{ visits }]);
 });
 
-it("a standalone Next.js build runs elsewhere, and warns of data inside the build", async () => {
+it("a standalone Next.js build runs elsewhere, and refuses data inside the build", async () => {
   await run("npx next build");
   expect(existsSync(at("data"))).toBe(false);
   const elsewhere = testDirectory();
@@ -84,6 +84,7 @@ it("a standalone Next.js build runs elsewhere, and warns of data inside the buil
   await copy.kill("SIGTERM");
   expect(copy.output()).not.toContain("NornicWarning");
   await inTerminal(cwd, `${listen} node .next/standalone/server.js`).waitFor("next build deletes");
+  expect(existsSync(at(".next/standalone/data"))).toBe(false);
 });
 
 it.each([1, 3])(

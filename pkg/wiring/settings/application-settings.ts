@@ -10,11 +10,11 @@ import { loadSettings, type SettingsSources } from "./load-settings.js";
 export function loadApplicationSettings(
   sources: SettingsSources,
   directory: string = process.cwd(),
-): LoadedConfig & { readonly dataDirWarning?: string | undefined } {
+): LoadedConfig & { readonly dataDirRisk?: string | undefined } {
   const given = loadSettings(sources);
   const { sqliteFile } = given.config;
   if (sqliteFile === undefined || given.origins.get("data_dir")?.source !== "default") return given;
-  const { dataDir, warning } = defaultDataDir(path.resolve(directory, sqliteFile), directory);
+  const { dataDir, risk } = defaultDataDir(path.resolve(directory, sqliteFile), directory);
   const overrides = { ...sources.overrides, data_dir: dataDir };
-  return { ...loadSettings({ ...sources, overrides }), dataDirWarning: warning };
+  return { ...loadSettings({ ...sources, overrides }), dataDirRisk: risk };
 }

@@ -1,5 +1,6 @@
 /** Reads the arguments that every entry point takes: where the settings come from, and options. */
 
+import { existsSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import {
@@ -31,6 +32,7 @@ import type { CreateReplicatorOptions } from "../replicator-options.js";
 import { checkDataDir } from "./check-data-dir.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
 import { checkUnreadEnvironment } from "./unread-environment.js";
+import { refuseVolatileData } from "./volatile-data.js";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
 export interface ConfigSources {
@@ -197,7 +199,7 @@ export function loadSources(given: NodeArguments): NodeConfig {
   const loaded = given.config
     ? override(given.config, given)
     : loadSettings({ env: given.env ?? {}, overrides: overridesOf(given) });
-  warnOfVolatileData(loaded, given.logger);
+  checkVolatileData(loaded, given.logger);
   if (!reportsWarnings(given)) return loaded;
   for (const problem of loaded.warnings ?? [])
     given.logger.log("warn", "configuration_doubtful", renderProblems([problem]));
@@ -206,16 +208,16 @@ export function loadSources(given: NodeArguments): NodeConfig {
 }
 
 /** A deployment usually replaces the working directory, and Next.js runs inside its build output. */
-function warnOfVolatileData({ config, origins }: NodeConfig, logger: Logger): void {
+function checkVolatileData({ config, origins }: NodeConfig, logger: Logger): void {
   const directory = resolve(config.dataDir);
   const isInBuild = directory.split(sep).includes(".next");
   const isDefault = origins?.get("data_dir")?.source === "default";
   if (!isInBuild && !(isDefault && process.env.NODE_ENV === "production")) return;
-  const risk = isInBuild
-    ? "the next build deletes"
-    : "is the default, and a deployment may replace it";
-  const text = `The data is in ${directory}, which ${risk}; set NORNICDB_DATA_DIR to an absolute path outside the application`;
-  logger.log("warn", "configuration_doubtful", text);
+  const cause = isInBuild
+    ? `is ${directory}, which the next build deletes`
+    : `is not set in production, and a deployment may replace the default, ${directory}`;
+  const risk = `${cause}; set it to an absolute path outside the application`;
+  refuseVolatileData(risk, existsSync(directory), logger);
 }
 
 /** An application that passes only the `config` of `loadConfig` has received the warnings. */

@@ -1,6 +1,6 @@
 /** The data directory of an application's SQLite file, if `data_dir` is not set. */
 
-import { accessSync, constants, existsSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, lstatSync } from "node:fs";
 import path from "node:path";
 import { ConfigError, problemOf } from "../../config/index.js";
 import { sqliteFile } from "../../data-dir/layout.js";
@@ -10,12 +10,12 @@ import { isMountPoint } from "../../runtime/node/volume.js";
 export interface DefaultDataDir {
   readonly dataDir: string;
   /** Why a deployment that keeps the file may still lose the directory. */
-  readonly warning?: string;
+  readonly risk?: string;
 }
 
 /**
  * The data belongs on the volume of the file, which is the one that a deployment keeps. Earlier
- * releases used `./data`, which may be a volume too, so it remains the default where it exists.
+ * releases used `./data`, so it remains the default where it has the data or the file, or is a volume.
  * @param file - absolute
  * @param directory - the working directory
  * @throws ConfigError if both places hold a database
@@ -28,18 +28,18 @@ export function defaultDataDir(file: string, directory: string): DefaultDataDir 
     const sentence = `is not set, and both ${beside} and ${local} hold a database; set it to the one to use`;
     throw new ConfigError([problemOf("NORNICDB_DATA_DIR", sentence)]);
   }
-  const hasLocal = statSync(local, { throwIfNoEntry: false })?.isDirectory() === true;
+  const stats = lstatSync(local, { throwIfNoEntry: false });
+  const isInLocal = real.startsWith(canonicalPath(local) + path.sep);
+  const prefersLocal =
+    stats !== undefined &&
+    (isInLocal || stats.isSymbolicLink() || isMountPoint(canonicalPath(local)));
   const isBeside =
     !existsSync(sqliteFile({ dataDir: local })) &&
-    (existsSync(beside) || (!hasLocal && canCreate(beside)));
+    (existsSync(beside) || (!prefersLocal && canCreate(beside)));
   const dataDir = isBeside ? beside : local;
-  // A container can mount a single file.
-  const isKeptWithFile = isBeside
-    ? !isMountPoint(real)
-    : real.startsWith(canonicalPath(local) + path.sep);
-  if (isKeptWithFile) return { dataDir };
-  const warning = `NORNICDB_DATA_DIR: is not set, so the data of ${file} is in ${dataDir}, and a deployment that keeps only the file loses it; move that directory to a volume, and set the variable to its path`;
-  return { dataDir, warning };
+  if (isBeside || isInLocal) return { dataDir };
+  const risk = `is not set, and a deployment that keeps only ${file} loses its data in ${dataDir}; set the variable to a directory on a volume`;
+  return { dataDir, risk };
 }
 
 function canCreate(directory: string): boolean {

@@ -1,4 +1,6 @@
+import { existsSync } from "node:fs";
 import type { Config, Environment, LoadedConfig } from "../../config/index.js";
+import { sqliteFile as replicaFile } from "../../data-dir/layout.js";
 import type { FileSettings } from "../../files/listed-paths.js";
 import type { Logger } from "../../runtime/index.js";
 import { pinoLogger } from "../../runtime/node/logger.js";
@@ -7,6 +9,7 @@ import { invalid } from "../../sqlite/errors.js";
 import { SQLITE_KIND } from "../kinds/sqlite.js";
 import { loadApplicationSettings } from "../settings/application-settings.js";
 import { toConfig } from "../settings/config-sources.js";
+import { refuseVolatileData } from "../settings/volatile-data.js";
 import { clientVariables } from "./client-variables.js";
 import { fileSettings } from "./file-settings.js";
 import { standardErrorLogger } from "./standard-error-logger.js";
@@ -34,7 +37,8 @@ export function applicationSettings(
     throw invalid("NORNICDB_SQLITE_FILE is not set: set it to the file that the application opens");
   const warnings: Parameters<Logger["log"]>[] = [];
   const collector: Logger = { log: (...line) => void warnings.push(line), child: () => collector };
-  if (loaded.dataDirWarning) collector.log("warn", "configuration_doubtful", loaded.dataDirWarning);
+  if (loaded.dataDirRisk)
+    refuseVolatileData(loaded.dataDirRisk, existsSync(replicaFile({ dataDir })), collector);
   // `toConfig` would report the log level as unused.
   const { NORNICDB_LOG_LEVEL: _level, ...others } = env;
   const sources = { env: others, settings: { data_dir: dataDir }, logger: collector };

@@ -79,20 +79,21 @@ it("openReplicator closes an open storage if the directory is locked, unless a n
   await first.close();
 });
 
-it("warns of a data directory that a deployment or build would delete", async () => {
+it("creates no data directory that a deployment or build would delete", async () => {
   const cwd = linkedProject();
   writeFileSync(
     path.join(cwd, "app.mjs"),
     `import { openStateMachine } from "nornic-replication";
-    for (const [mode, dataDir] of [["development"], ["production"], ["production", "kept"], ["development", ".next/standalone/data"]]) {
+    for (const [mode, dataDir] of [["production"], ["development"], ["production"], ["production", "kept"], ["development", ".next/standalone/data"]]) {
       process.env.NODE_ENV = mode;
       const logger = { log: (level, _, text) => level === "warn" && /DATA_DIR/.test(text) && console.log(mode, dataDir), child: () => logger };
       const settings = { "cluster.threads": "single" };
-      await (await openStateMachine({ initial: () => ({}), apply() {} }, { env: {}, dataDir, logger, settings })).close();
+      await openStateMachine({ initial: () => ({}), apply() {} }, { env: {}, dataDir, logger, settings })
+        .then((node) => node.close(), ({ message }) => console.log("refused", mode, /DATA_DIR/.test(message)));
     }`,
   );
   expect(await outputOf(cwd, "NO_COLOR=1 node app.mjs")).toBe(
-    "production undefined\ndevelopment .next/standalone/data\n",
+    "refused production true\nproduction undefined\nrefused development true\n",
   );
 });
 

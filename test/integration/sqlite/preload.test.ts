@@ -184,20 +184,31 @@ it("keeps the data beside the file, so that it survives the release's directory"
   expect(fs.readdirSync(second.at("data"))).toEqual([]);
 });
 
-it("keeps ./data as the default where it exists, and warns unless the file is in it", async () => {
+it("keeps the data with the file, unless ./data has it already", async () => {
   const program = `require("better-sqlite3")(process.env.NORNICDB_SQLITE_FILE).exec("CREATE TABLE IF NOT EXISTS t (v)")`;
-  for (const [file, err] of [
-    ["app.db", /NORNICDB_DATA_DIR: is not set, so the data of .*app.db is in .*data,/],
-    ["data/app.db", /^$/],
+  for (const [file, dataDir, other] of [
+    ["app.db", "app.db.nornic", "data"],
+    ["data/app.db", "data", "data/app.db.nornic"],
   ] as const) {
     const app = project({ "app.cjs": program });
     fs.mkdirSync(app.at("data"));
     const run = () => app.run({ NORNICDB_SQLITE_FILE: file });
-    expect(await run()).toMatchObject({ exit: 0, err: expect.stringMatching(err) });
-    expect(fs.existsSync(app.at(`${file}.nornic`))).toBe(false);
-    fs.cpSync(app.at("data/sqlite"), app.at(`${file}.nornic/sqlite`), { recursive: true });
+    expect(await run()).toMatchObject({ exit: 0, err: "" });
+    expect(fs.existsSync(app.at(`${other}/sqlite`))).toBe(false);
+    fs.cpSync(app.at(`${dataDir}/sqlite`), app.at(`${other}/sqlite`), { recursive: true });
     expect(await run()).toMatchObject({ exit: 1, err: expect.stringMatching(/both .* hold a/) });
   }
+});
+
+it("starts no database in a linked ./data without the setting, but opens one there", async () => {
+  const app = project({ "app.cjs": `require("better-sqlite3")("app.db").exec("SELECT 1")` });
+  fs.mkdirSync(app.at("volume"));
+  fs.symlinkSync("volume", app.at("data"));
+  const err = expect.stringMatching(/NORNICDB_DATA_DIR: is not set, and a deployment that keeps/);
+  expect(await app.run()).toMatchObject({ exit: 1, err });
+  expect(fs.readdirSync(app.at("volume"))).toEqual([]);
+  expect(await app.run({ NORNICDB_DATA_DIR: "data" })).toMatchObject({ exit: 0, err: "" });
+  expect(await app.run()).toMatchObject({ exit: 0, err });
 });
 
 it.each([
