@@ -166,6 +166,8 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "is an alias of ${own}": ALIAS,
   environment_not_read: "Variables that decide where the data is, or who has copies, are refused.",
   "dataDir is undefined": "The graph is kept, in the default directory.",
+  "and move the data there":
+    "The directory was provided by the user, or has outlived a deployment; a new one is refused.",
   "was examined through its data directory": EXAMINED,
   "does not run on the files in": EXAMINED,
   'detail: "is not running"': EXAMINED,
@@ -198,6 +200,8 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "${ASSUMED_UTC}; the header": "The time of day is kept, in the zone that Neo4j assumes too.",
   "${ASSUMED_UTC}; append": "The time of day is kept, in the zone that Neo4j assumes too.",
   "is the direction; each edge": "The column is kept, and patterns match in both directions.",
+  "drawing styles are ignored": "They are the layout of yEd or yFiles; other XML is imported.",
+  "the data of the graph itself": "It is the file's metadata, and belongs to no node or edge.",
   "each undirected edge is one": "Patterns match a relationship in both directions.",
   "were imported with ids that differ": "The header names ids, and the import follows it.",
   "are not matched": "Ids of different groups are different ids, and no stored node changes.",
@@ -285,6 +289,8 @@ export const CHOSEN: Readonly<Record<string, string>> = {
 
   // The application
   result_changed: "The application changed a command's result, or its apply is not deterministic.",
+  state_returned:
+    "withChecks. The command ran as written on every replica, and a correct query can look the same.",
   sqlite_source_empty: "The option from names an empty file.",
   sqlite_file_created: PAST_THE_NODE,
   "problem sqlite_file_created": PAST_THE_NODE,
@@ -317,6 +323,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "--header replaces line": "--header.",
   "some rows have too few fields": "--pad-short-rows.",
   "ignored values in columns without a name": "--ignore-extra-columns.",
+  "ignored the unknown fields": "--ignore-extra-columns.",
   "this format omits the": "The user chose a format that holds only a graph, or only tables.",
   "this format omits indexes": "The user chose a format without a schema.",
   "so it cannot be imported": "The user's --query returns such values, and all are written.",
@@ -325,8 +332,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
 const FILES = "A response can precede the replication of the application's files.";
 const WRONG_FILE = "The application can acknowledge writes to a database that is not replicated.";
 const GUARD = "A job that copies the application's file saves the guard file, and does not fail.";
-const GRAPHML = "The import drops a part of a GraphML file that a property graph cannot hold.";
-const FIELDS = "Commands run on a stored state that lacks a field, and can compute NaN.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {
@@ -342,23 +347,6 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
 
-  // The default data directory
-  "loaded.dataDirWarning": "A deployment that keeps only the application's file loses the data.",
-  "The data is in ${directory}": "A deployment or a build can delete the working directory.",
-
   // State machines
-  state_returned: "A command whose apply returns a new state is acknowledged without effect.",
-  validate_ambiguous: "A command is accepted although null may mean that it is invalid.",
-  state_field_missing: FIELDS,
-  "problem state_field_missing": FIELDS,
   commands_unchecked: "During a rollout, a new command can reach members that do not know it.",
-  constraint_ineffective: "A constraint that an early release did not enforce stays unenforced.",
-
-  // Imports
-  "although nodes of ${label} have such values too": "The import guesses the endpoints' label.",
-  "ignored the unknown fields": "The import drops fields of a record that it does not know.",
-  "nested graphs are flattened": GRAPHML,
-  "ports are ignored": GRAPHML,
-  "data with XML markup": GRAPHML,
-  "the data of the graph itself": GRAPHML,
 };
