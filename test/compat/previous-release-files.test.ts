@@ -91,7 +91,10 @@ interface Difference {
 }
 
 /** Each has a line in the upgrade notes. Empty this list after a release. */
-const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {};
+const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
+  "a column that would lose a trailing zero is refused": ({ before, now }) =>
+    /is ambiguous: as a number/.test(now.error) && isDeepStrictEqual(now.content, before),
+};
 
 async function clear(): Promise<void> {
   for (const graph of [previous, current]) await graph.query("MATCH (n) DETACH DELETE n");
