@@ -14,12 +14,13 @@ export interface FlagStore {
  * client holds the write lock, or without a leader.
  */
 export class BufferedFlags {
-  readonly #store: FlagStore;
+  readonly #store: FlagStore | undefined;
   readonly #clock: Clock;
   #unwritten: ClientFlags = [];
   #lastWrite: Promise<unknown> = Promise.resolve();
 
-  constructor(store: FlagStore, clock: Clock) {
+  /** @param store - without one, all flags stay in this node's memory */
+  constructor(store: FlagStore | undefined, clock: Clock) {
     this.#store = store;
     this.#clock = clock;
   }
@@ -27,7 +28,7 @@ export class BufferedFlags {
   /** @returns the remaining lifetime of each flag that is set, in milliseconds */
   async read(freshness: Freshness): Promise<ReadonlyMap<string, number>> {
     const unwritten = this.#unwritten;
-    const flags = [...(await this.#store.read(freshness)), ...unwritten];
+    const flags = [...((await this.#store?.read(freshness)) ?? []), ...unwritten];
     const nowMs = this.#clock.wallMs();
     return new Map(
       flags.filter(([, atMs]) => atMs > nowMs).map(([name, atMs]) => [name, atMs - nowMs]),
@@ -42,7 +43,7 @@ export class BufferedFlags {
   flush(): Promise<void> {
     return this.#inOrder(async () => {
       const written = new Map(this.#unwritten);
-      if (written.size === 0) return;
+      if (written.size === 0 || this.#store === undefined) return;
       const nowMs = this.#clock.wallMs();
       const changes = [...written]
         .filter(([, atMs]) => atMs > nowMs)
@@ -54,7 +55,7 @@ export class BufferedFlags {
 
   clear(name: string): Promise<void> {
     this.set([[name, 0]]);
-    return this.#inOrder(() => this.#store.write([[name, 0]]));
+    return this.#inOrder(async () => this.#store?.write([[name, 0]]));
   }
 
   #inOrder(write: () => Promise<void>): Promise<void> {

@@ -16,7 +16,7 @@ export interface HranaNode {
   readonly probed: ProbedNode;
   /** True until the node has opened its log and finished its setup, or stopped waiting for that. */
   isStarting(): boolean;
-  readonly flagStore: FlagStore;
+  readonly flagStore: FlagStore | undefined;
   /** Undefined on a standalone node. */
   readonly members: { nodeId(): string; readonly memberCalls: MemberCalls } | undefined;
 }

@@ -90,8 +90,8 @@ export interface ErrorDetails {
   readonly outcome?: "applied" | "partial" | undefined;
   /**
    * Distinguishes some causes of one code. `unconfirmed`: a retry under the same request id settles
-   * the outcome. `auth_scheme`: the
-   * `Authorization` header is malformed. `certificate`: peers would reject a reloaded certificate.
+   * the outcome. `auth_scheme`: the `Authorization` header is malformed. `certificate`: peers would
+   * reject a reloaded certificate.
    */
   readonly reason?: "unconfirmed" | "auth_scheme" | "certificate" | undefined;
   /** The suggested next command or setting. */

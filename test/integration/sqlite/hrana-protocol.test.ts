@@ -39,8 +39,8 @@ async function serve(more: Partial<HranaServerDeps> = {}) {
     members: undefined,
     isStarting: () => false,
     probed: { checks: async () => [] },
-    // As below format level 10. The guarantees of a balancer cover the replicated flags.
-    flagStore: { read: async () => [], write: async () => false },
+    // The guarantees of a balancer cover the replicated flags.
+    flagStore: undefined,
     address: { host: "127.0.0.1", port: 0 },
     nodeId: "a",
     authentication: { kind: "none" },

@@ -33,7 +33,7 @@ export function serveLocalSql(
     address: { host: "localhost", port: 0 },
     probed: { checks: async () => [] },
     members: undefined,
-    flagStore: { read: async () => [], write: async () => {} },
+    flagStore: undefined,
     isStarting: () => false,
   });
   machine.feed.listeners.add(() => machine.feed.isClosed && void server.close());
