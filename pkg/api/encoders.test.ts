@@ -8,12 +8,6 @@ const operations = (value: never) => [{ op: "put_node", id: "a", properties: { v
 const ENCODERS: Readonly<Record<string, Encode>> = {
   encodeOperations: (value) => storage.encodeOperations(operations(value)),
   encodeCanonicalOperations: (value) => storage.encodeCanonicalOperations(operations(value)),
-  encodeRepeatable: (value) => storage.encodeRepeatable(operations(value)),
-  encodeQueryWrites: (value) => storage.encodeQueryWrites(operations(value)),
-  encodeOfQuery: (value) => storage.encodeOfQuery(operations(value)),
-  encodeRegionOperation: (value) =>
-    storage.encodeRegionOperation({ op: "resolve", id: "c", choice: { value } }),
-  encodeRows: (data) => storage.encodeRows({ rows: [{ space: "t", key: "k", data }] }),
   encodeObjectOperation: (key) => storage.encodeObjectOperation({ op: "remove", key }),
 };
 
@@ -77,10 +71,9 @@ it("an instance is stored as in earlier releases, unless they lost its content",
   }
   const text = (name: string, value: unknown): string =>
     Buffer.from((ENCODERS[name] as Encode)(value as never).data).toString();
-  for (const name of ["encodeOperations", "encodeQueryWrites", "encodeRegionOperation"])
-    expect(text(name, [new Date(0), new Point(), { toJSON: () => 2 }])).toContain(
-      '["1970-01-01T00:00:00.000Z",{"x":1},2]',
-    );
+  expect(text("encodeOperations", [new Date(0), new Point(), { toJSON: () => 2 }])).toContain(
+    '["1970-01-01T00:00:00.000Z",{"x":1},2]',
+  );
   expect(text("encodeCanonicalOperations", [new Point()])).toContain('[{"x":1}]');
   for (const value of [new Date(0), Buffer.from("a")])
     expect(() => text("encodeCanonicalOperations", value)).toThrow(

@@ -1,7 +1,5 @@
 /** The supervisor's safety decisions. Simulations replace each with a bug, which they must detect. */
 
-import type { Observation } from "./state.js";
-
 export const SUPERVISOR_RULES = {
   /** RN-1: the term that restricts the writes of an instance. */
   fenceOf(term: number | undefined): number | undefined {
@@ -24,7 +22,7 @@ export const SUPERVISOR_RULES = {
   },
 
   /** RN-12: whether the time since the last observation counts as a stall of the writer. */
-  countsAsStalled({ stall }: Pick<Observation, "stall">): boolean {
+  countsAsStalled({ stall }: { readonly stall?: "counted" | "excused" | undefined }): boolean {
     return stall === "counted";
   },
 

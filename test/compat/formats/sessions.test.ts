@@ -33,7 +33,7 @@ it("the cached results of idempotent Cypher requests keep their bytes", async ()
 });
 
 it("table definitions, rows, index entries and sequences keep their bytes", async () => {
-  const sql = await openSqlFixture([], undefined, 5);
+  const sql = await openSqlFixture([], undefined, 13);
   onTestFinished(() => sql.close());
   sql.run(`
     CREATE SCHEMA app;
@@ -73,7 +73,7 @@ it("table definitions, rows, index entries and sequences keep their bytes", asyn
     .map(anonymous)
     .sort();
   expectFixture(
-    "sql-tables",
+    "sql-tables-level-13",
     Object.fromEntries([...definitions, ...others].map((row, at) => [`row ${at}`, row])),
   );
 });

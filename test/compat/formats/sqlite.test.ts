@@ -12,7 +12,7 @@ import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
 import { commandsOf, outcomeOf, Replica } from "../../support/sqlite/replica.js";
 import { contentOf } from "../../support/sqlite/workload.js";
-import { type Cases, expectFixture } from "./fixture.js";
+import { type Cases, expectFixture, readFixture } from "./fixture.js";
 
 // A command contains the version of SQLite, so the fixtures need a fixed one.
 const { command, sqlCommand } = commandsOf("3.53.2");
@@ -242,6 +242,7 @@ it("keeps every rowid in a VACUUM at level 10, also across a crash and a snapsho
 
 it("pins the failed statements of a connection", () => {
   const { leader, follower, execute } = executingPair();
+  const earlier = executingPair();
   const state = { lastInsertRowid: "0", changes: 0, toggled: [] };
   const insert = (resolution: string) => `INSERT OR ${resolution} INTO t VALUES (7), (7)`;
   leader.writer.speculate((one) => {
@@ -258,7 +259,16 @@ it("pins the failed statements of a connection", () => {
     expect(follower.apply(entries)).toEqual(leader.apply(entries));
     cases[body[0]] = decodeEntry(entries[0])?.data ?? "";
   }
-  expectFixture("application-sqlite-failures", cases);
+  // Below level 12, a transcript did not reload the schema after a failed statement.
+  const data = readFixture("application-sqlite-failures").get("commit");
+  const [result] = earlier.follower.apply([earlier.log.plain({ type: EXECUTED_COMMAND, data })]);
+  const rows = (file) => withConnection(file, (one) => selectAll(one, "SELECT v FROM t"));
+  expect([result.ok, rows(earlier.follower.file)]).toEqual([true, rows(follower.file)]);
+  expectFixture("application-sqlite-failures", {
+    ...cases,
+    commit: data,
+    "commit with a reload": cases.commit,
+  });
 });
 
 it("pins the parts of a large call, which has no effect without them", () => {

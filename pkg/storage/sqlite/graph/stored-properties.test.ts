@@ -10,7 +10,7 @@ import { isValidContent } from "../../../replication/ports/index.js";
 import { canonicalText } from "../../canonical.js";
 import { createMemoryStorage } from "../../memory/memory-storage.js";
 import { openSqliteStorage } from "../../open-sqlite-storage.js";
-import { propertiesText, storedProperties } from "./stored-properties.js";
+import { propertiesText, SEAL_BYTES, storedProperties } from "./stored-properties.js";
 
 const doubles = (length: number) => Array.from({ length }, (_, at) => Math.sin(at + 1));
 
@@ -89,6 +89,7 @@ test("ST-22 DG-3 binary lists hash as text, are indexed, and a flipped bit is re
   const check = async () => (await storage.content?.check?.())!;
   await storage.content?.mend?.(await check());
   expect(isValidContent(await check())).toBe(true);
-  expect(read()).toEqual(intact);
+  // A repaired record has no seal, so readers verify its hash.
+  expect(read()).toEqual(intact.subarray(SEAL_BYTES));
   expect(await storage.getEdge("e", NO_POSITION)).toMatchObject(patched);
 });

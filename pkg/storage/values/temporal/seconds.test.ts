@@ -1,13 +1,6 @@
 import { expect, it } from "vitest";
-import {
-  add,
-  fromJson,
-  groupingKey,
-  parseTemporal,
-  scalarToString,
-  toJson,
-  toStored,
-} from "../index.js";
+import { withTypesOf } from "../../graph/kept-types.js";
+import { add, groupingKey, parseTemporal, scalarToString, toJson, toStored } from "../index.js";
 
 it.each([
   ["datetime", "2020-01-01T10:00Z", "2020-01-01T10:00:00Z"],
@@ -28,5 +21,5 @@ it.each([
   expect(JSON.stringify(value)).toBe(`"${shown}"`);
   expect(toStored(value)).toEqual({ [`$${kind}`]: stored });
   expect(groupingKey(value)).toBe(`\u0001${kind}${stored.length}:${stored}`);
-  expect(fromJson(stored, "readable", value)).toBe(value);
+  expect(withTypesOf({ v: toStored(value) }, { v: stored })).toEqual({ v: toStored(value) });
 });

@@ -4,8 +4,7 @@
  */
 
 import type { JsonObject } from "../../../../base/index.js";
-import { withTypesOf } from "../../../../storage/graph/kept-types.js";
-import type { Service } from "../../../service/index.js";
+import { type Service, withTypesOf } from "../../../service/index.js";
 import { type Fields, isMap } from "../plain-data.js";
 
 interface WriteBack {
