@@ -103,7 +103,7 @@ function startWriters(cluster: LocalCluster, ids: readonly string[]) {
 
 async function keysAt(url: string): Promise<string[]> {
   const statement = "MATCH (n:Written) RETURN n.key";
-  const { body } = await httpRequest(`${url}/query`, "POST", { statement, consistency: "ONE" });
+  const { body } = await httpRequest(`${url}/query?consistency=ONE`, "POST", { statement });
   return body.rows.flat().sort();
 }
 

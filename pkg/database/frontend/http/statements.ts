@@ -50,6 +50,9 @@ export const STATEMENT = {
   parameters: ANY,
 };
 
+/** Ignoring one of these in a body could give a stale or a retyped result. */
+const URL_PARAMETERS = ["consistency", "after", "types"];
+
 export function parseStatementRequest(
   { body, headers }: FastifyRequest,
   /** The format of the parameters, or a function that decodes them. */
@@ -68,6 +71,8 @@ export function parseStatementRequest(
     throw invalid("maxExecutionTime", "must be a number of seconds");
   if (given.serializable || Object(given.txMetadata).serializable)
     throw invalid("serializable", "is not available over HTTP; nothing was run. Use Bolt");
+  const misplaced = URL_PARAMETERS.find((name) => given[name] !== undefined);
+  if (misplaced !== undefined) throw invalid(misplaced, `belongs in the URL: ?${misplaced}=…`);
   // Clients of Neo4j's HTTP API send the access mode as a header.
   const isReadHeader = isReadOnlyRequest({ "Access-Mode": headers["access-mode"] });
   const values =

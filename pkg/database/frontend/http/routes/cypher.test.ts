@@ -410,3 +410,8 @@ it.each([
     outcome: "not_applied",
   });
 });
+
+it("a read level in the body is refused instead of ignored", async () => {
+  const response = await httpRequest("/query", { statement: "RETURN 1", consistency: "QUORUM" });
+  expect(await response.json()).toMatchObject({ status: 400, field: "consistency" });
+});
