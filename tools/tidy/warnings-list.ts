@@ -291,6 +291,8 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   result_changed: "The application changed a command's result, or its apply is not deterministic.",
   state_returned:
     "withChecks. The command ran as written on every replica, and a correct query can look the same.",
+  commands_unchecked:
+    "The previous version lists no commands, or the user deploys while all its members are down.",
   sqlite_source_empty: "The option from names an empty file.",
   sqlite_file_created: PAST_THE_NODE,
   "problem sqlite_file_created": PAST_THE_NODE,
@@ -346,7 +348,4 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   "so it replicates nothing": WRONG_FILE,
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
-
-  // State machines
-  commands_unchecked: "During a rollout, a new command can reach members that do not know it.",
 };
