@@ -58,7 +58,7 @@ it.for(["a", "b"])(
     await mixed.kill("b", "SIGTERM");
     const during = httpRequest(`${mixed.node("a").url}/nodes/during?timeout=60s`, "PUT", {});
     await mixed.start("b", "standby");
-    expect((await during).status).toBe(201);
+    expect((await during).status, (await during).text).toBe(201);
     expect(await mixed.has("a", "during")).toBe(true);
     // A standby of either release has its reads confirmed by a primary of the other.
     const read = `${mixed.node("b").url}/nodes/during${old === "b" ? "?consistency=LEADER" : ""}`;

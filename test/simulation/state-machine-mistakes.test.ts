@@ -83,8 +83,7 @@ it.each([
 it("SM-14 an unknown command is not logged before the cluster has a list", async () => {
   await preloadModes();
   const cluster = new ReleaseCluster("raft");
-  for (const name of ["a", "b"]) await cluster.start(name, first);
-  await cluster.settle();
+  await cluster.foundWithoutC(first);
   await expect(cluster.apply(TAG)).rejects.toMatchObject(REJECTED);
   await cluster.start("c", second);
   await cluster.settle();

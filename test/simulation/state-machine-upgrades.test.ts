@@ -176,7 +176,7 @@ it("SM-11 a majority that replayed the log does not overrule a replica that did 
 it("SM-7 a majority starts a new cluster at the newest version; SM-8 older code cannot join", async () => {
   await preloadModes();
   const cluster = new ReleaseCluster("raft");
-  for (const name of ["a", "b"]) await cluster.start(name, versioned(upperCase));
+  await cluster.foundWithoutC(versioned(upperCase));
   await cluster.run(
     Promise.all(["x", "y"].map((value) => cluster.node("a").apply(set("k", value)))),
   );

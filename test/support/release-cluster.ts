@@ -101,6 +101,14 @@ export class ReleaseCluster {
       await this.start(name, typeof release === "function" ? release(name) : release);
   }
 
+  /** Forms a Raft cluster whose member `c` stops before a leader has asked it for its version. */
+  async foundWithoutC(release: Release): Promise<void> {
+    for (const name of this.names) await this.start(name, release);
+    await this.time.runUntil(() => this.leader() !== undefined, { ticksMax: 60_000 });
+    await this.stop("c", "kill");
+    await this.time.runUntil(() => this.leader() !== undefined, { ticksMax: 60_000 });
+  }
+
   run<T>(promise: Promise<T>): Promise<T> {
     return this.time.run(promise, { ticksMax: 100_000 });
   }

@@ -8,7 +8,7 @@ import type { ApplyOptions } from "../replicator.js";
 /** By default, how long a write waits for a leader that has raised the level. */
 const WAIT_MS_MAX = 5_000;
 const RETRY_MS = 100;
-const RETRIED = ["NO_LEADER", "NOT_LEADER", "NO_QUORUM", "COMMIT_UNKNOWN", "LAGGING"];
+const RETRIED = ["NO_LEADER", "NOT_LEADER", "NO_QUORUM", "NO_STANDBY", "COMMIT_UNKNOWN", "LAGGING"];
 
 export interface FloorGateDeps {
   /** The format that this node has applied. */
@@ -38,7 +38,7 @@ export class FloorGate {
 
   /**
    * Callers resume in the order of their calls.
-   * @throws ReplicationError `NO_LEADER` if no leader raises the level in time
+   * @throws ReplicationError `NO_LEADER` or `NO_STANDBY` if no leader raises the level in time
    */
   pass({ signal, timeoutMs }: ApplyOptions = {}): Promise<void> {
     if (this.isOpen) return Promise.resolve();
@@ -92,5 +92,6 @@ function notSent(cause: ReplicationError | undefined): ReplicationError {
     ...(cause?.details.hint && { hint: cause.details.hint }),
     retryAfterMs: RETRY_MS,
   };
-  return new ReplicationError("NO_LEADER", `the write was not sent: ${reason}`, details);
+  const code = cause?.code === "NO_STANDBY" ? cause.code : "NO_LEADER";
+  return new ReplicationError(code, `the write was not sent: ${reason}`, details);
 }

@@ -191,7 +191,7 @@ export class DriverSession implements LockHolder {
     if (isOptional && replicator.leaderId() === null) return connection.execute("BEGIN");
     // HA-51: a primary that has lost its standby grants no lock, but can serve the reads.
     const isBlocked = (): boolean =>
-      replicator.leaderId() === replicator.nodeId() && !replicator.isLeader();
+      !isOptional && replicator.leaderId() === replicator.nodeId() && !replicator.isLeader();
     if (isBlocked() && (await this.#passBarrier(DRIVER_LIMITS.earlyBarrierMs)) && isBlocked())
       return connection.execute("BEGIN");
     const yieldable = { isOptional, onRequest: () => void this.yieldLock(0) };
