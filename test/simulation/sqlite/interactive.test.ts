@@ -47,5 +47,5 @@ it("LT-1 finds a leader that accepts a transcript from other data", async () => 
 });
 
 it("LT-2 finds a statement that runs in the transaction of its successor", async () => {
-  expect(await violationOf({ isOwner: (open) => open !== undefined }, 143)).toMatch(/WG-1|LT-3/);
+  expect(await violationOf({ isOwner: (open) => open !== undefined }, 539)).toMatch(/WG-1|LT-3/);
 });
