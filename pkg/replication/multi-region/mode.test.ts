@@ -30,7 +30,6 @@ test("MR-43 a write before bootstrap waits for it and is replicated", async () =
   await world.everywhere("early");
   await world.everywhere("late");
   expect(eu?.countLogged("region_settled")).toBe(1);
-  expect(eu?.countLogged("region_needs_copy")).toBe(0);
 });
 
 test("MR-43 a leader with a changed configuration updates the stored settings", async () => {

@@ -401,8 +401,8 @@ export class MultiRegionMode extends RaftMode {
     }
     const { self } = this.#deps.settings;
     if (info?.self === self) {
-      const { have, floor, known, lost, canMerge } = info;
-      this.#streamer.input({ kind: "applied", view: { have, floor, known, lost, canMerge } });
+      const { have, floor, known, lost } = info;
+      this.#streamer.input({ kind: "applied", view: { have, floor, known, lost } });
       this.#waits.appliedUpTo(index, have.get(self) ?? 0);
       this.#conflicts.seen(info);
     }

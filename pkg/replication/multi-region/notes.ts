@@ -25,9 +25,6 @@ export type RegionEvent =
 export const REGION_EVENTS: EventTexts<RegionEvent> = {
   region_reached: info("[region] Another region answers; it gets the changes that it lacks"),
   region_unreachable: warn("[region] Another region does not answer"),
-  region_needs_copy: recorded(
-    error("[region] Another region needs a copy: the changes it lacks are no longer retained"),
-  ),
   region_is_ahead: error(
     "[region] This region's data is an old copy: another region has changes that it lost",
   ),
@@ -47,9 +44,6 @@ export const REGION_EVENTS: EventTexts<RegionEvent> = {
   region_clock_ahead: warn("[region] Another region's clock exceeds the drift bound"),
   region_clock_back: info("[region] Another region's clock is in bounds again"),
   region_promoted: recorded(info("[region] The promoted region has changed")),
-  region_given_up: recorded(
-    error("[region] A region was given up: it gets no changes until nornicctl region readmit"),
-  ),
   region_relayed: info("[region] Relaying a third region's changes"),
   region_settled: info("[region] The region's settings are in force"),
   region_removed: warn("[region] A region is removed: no more changes are exchanged with it"),

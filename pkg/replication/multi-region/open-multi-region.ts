@@ -124,6 +124,5 @@ function coreOptions(region: MultiRegionSettings, tickMs: number): RegionCoreOpt
     relayTicks: ticks(limits.relayMs),
     reportTicks: ticks(limits.reportMs),
     waitsMax: limits.waitsMax,
-    keptChangesMax: region.keptChangesMax,
   };
 }

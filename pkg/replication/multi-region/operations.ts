@@ -25,6 +25,7 @@ export type RegionOperation =
   | { readonly op: "forget"; readonly beforeMs: number; readonly after: string }
   | { readonly op: "publish_schema" }
   | { readonly op: "promote"; readonly region: RegionId; readonly epoch: number }
+  | { readonly op: "give_up"; readonly region: RegionId }
   | { readonly op: "readmit"; readonly region: RegionId; readonly contains: Vector };
 
 /**

@@ -55,6 +55,7 @@ export interface EncodedCommand {
 const FORMS = {
   plain: (ops: readonly Operation[]): string => JSON.stringify({ ops }),
   canonical: (ops: readonly Operation[]): string => canonicalText({ ops } as unknown as JsonValue),
+  /** A retried query may produce other writes, so its command is exempt from the checksum. */
   query: (ops: readonly Operation[]): string =>
     `{"ops":${JSON.stringify(ops)}${NON_REPEATABLE_SUFFIX}`,
 } as const;
@@ -109,16 +110,6 @@ export function encodeOperations(operations: readonly Operation[]): EncodedComma
  */
 export function encodeCanonicalOperations(operations: readonly Operation[]): EncodedCommand {
   return checkAndEncode(operations, "canonical");
-}
-
-/**
- * Like `encodeOperations`, for the write set of a query. A retried query may produce different
- * writes under the same request id, so the command is exempt from the check that rejects a request
- * id reused with different content.
- * @throws ReplicationError `INVALID` | `TOO_LARGE`
- */
-export function encodeQueryWrites(operations: readonly Operation[]): EncodedCommand {
-  return checkAndEncode(operations, "query");
 }
 
 /**

@@ -17,7 +17,7 @@ import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-co
 import {
   decodeCommand,
   encodePackedOperations,
-  encodeQueryWrites,
+  encodeValidated,
 } from "../../../pkg/storage/graph/commands.js";
 import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.js";
 import { encodeRows } from "../../../pkg/storage/tables/row-command.js";
@@ -92,7 +92,7 @@ it("graph and table commands, their results and their effects keep their bytes",
     await record(`${operation.op} ${at}`, encodeOperations([operation]));
   await record("rows", ROWS);
   await record("canonical", encodeCanonicalOperations([{ op: "put_node", id: "c", labels: [] }]));
-  await record("of a query", encodeQueryWrites([{ op: "put_node", id: "d" }]));
+  await record("of a query", encodeValidated([{ op: "put_node", id: "d" }], "query"));
   cases["repair records"] = await repairRecords(machine, ["n:a", "e:e", "i:L\0n", "t:t1\0k"]);
   for (const operation of GRAPH_REMOVALS) await record(operation.op, encodeOperations([operation]));
   await apply(encodeOperations([{ op: "delete_node", id: "none" }]), "rejected");

@@ -166,6 +166,8 @@ test.each([1, 8])(
     await using lab = await Deployment.open([EU, US], { newestLevel, keptChangesMax: 3 });
     partition(lab);
     const ids = await diverge(lab, 6);
+    await lab.eu.order("give up region", { region: US });
+    await lab.us.order("give up region", { region: EU });
     partition(lab, false);
     await restartAll(lab, { ...NEWEST, keptChangesMax: 3 });
     await lab.us.order("readmit region", { region: EU });

@@ -58,7 +58,6 @@ const WANTED = [
   "not reached",
   "region_relayed",
   "region_clock_ahead",
-  "region_needs_copy",
 ];
 
 describe("the checkers detect injected bugs", () => {

@@ -48,7 +48,6 @@ const OPTIONS = {
   relayTicks: 12,
   reportTicks: 4,
   waitsMax: 10,
-  keptChangesMax: 0,
 };
 
 /** Regions that stream over faulty links while their leaders change. */

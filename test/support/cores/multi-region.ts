@@ -31,7 +31,6 @@ export const OPTIONS: RegionCoreOptions = {
   relayTicks: 5,
   reportTicks: 3,
   waitsMax: 2,
-  keptChangesMax: 0,
 };
 
 export const vector = (values: Readonly<Record<string, number>>): Vector =>

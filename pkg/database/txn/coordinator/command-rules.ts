@@ -7,16 +7,17 @@ import {
   type RegionOperation,
   readRegionOperation,
 } from "../../../storage/crdt/codec/region-commands.js";
-import { decodeCommand, encodeQueryWrites, readCommand } from "../../../storage/graph/commands.js";
+import { decodeCommand, encodeValidated, readCommand } from "../../../storage/graph/commands.js";
 import { decodeRows } from "../../../storage/tables/row-command.js";
 import { graphFootprint, mergeFootprint, operationLocks } from "./graph-footprint.js";
 import type { CommandRules } from "./leader-gate.js";
 import { rowFootprint } from "./row-footprint.js";
 
 /** No entity has this version, so the command fails unless its request id has a cached result. */
-const PROBE = encodeQueryWrites([
-  { op: "touch_node", id: "probe", if: { version: Number.MAX_SAFE_INTEGER } },
-]);
+const PROBE = encodeValidated(
+  [{ op: "touch_node", id: "probe", if: { version: Number.MAX_SAFE_INTEGER } }],
+  "query",
+);
 
 /** How the leader interprets the commands of the built-in graph and tables. */
 export const STORAGE_COMMAND_RULES: CommandRules = {

@@ -53,25 +53,21 @@ export type RegionInput =
   /** Cancels the wait for another region's acknowledgement of a write. */
   | { readonly kind: "cancel_wait"; readonly request: RequestId };
 
-export type RegionProposal =
-  | {
-      readonly op: "receive";
-      readonly from: RegionId;
-      readonly upTo: number;
-      readonly contains: Vector;
-      readonly texts: readonly string[];
-      readonly streams?: ChangesMessage["streams"];
-    }
-  | { readonly op: "give_up"; readonly region: RegionId };
+export type RegionProposal = {
+  readonly op: "receive";
+  readonly from: RegionId;
+  readonly upTo: number;
+  readonly contains: Vector;
+  readonly texts: readonly string[];
+  readonly streams?: ChangesMessage["streams"];
+};
 
 export type RegionNote =
   | "region_reached"
   | "region_unreachable"
-  | "region_needs_copy"
   | "region_is_ahead"
   | "region_refuses"
   | "region_clock_ahead"
-  | "region_given_up"
   | "region_relayed";
 
 export type RegionEffect =

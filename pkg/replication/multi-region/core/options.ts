@@ -30,11 +30,6 @@ export interface RegionCoreOptions {
   readonly reportTicks: number;
   /** Maximum number of requests that may wait at once for another region to acknowledge a write. */
   readonly waitsMax: number;
-  /**
-   * Replication to a region stops once more unacknowledged changes than this are retained for it. 0
-   * disables the limit.
-   */
-  readonly keptChangesMax: number;
 }
 
 /** @throws InvariantViolation when the options contradict each other */

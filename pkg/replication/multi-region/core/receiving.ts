@@ -85,7 +85,6 @@ function propose(
 }
 
 export function onProposed(turn: Turn, ticket: number, outcome: Proposed): void {
-  if (turn.s.givingUp === ticket) turn.s.givingUp = null;
   const found = [...turn.s.receivers].find(([, receiver]) =>
     receiver.proposals.some((proposal) => proposal.ticket === ticket),
   );

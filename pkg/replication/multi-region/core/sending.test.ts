@@ -212,9 +212,7 @@ test("MR-37 dropped changes are never skipped: the region is probed until it is 
   node.lead();
   const [, load] = node.taken({ eu: 2 });
   const ticket = load?.kind === "load" ? load.ticket : 0;
-  expect(kinds(node.input({ kind: "not_kept", region: US, ticket }))).toEqual([
-    "region_needs_copy",
-  ]);
+  expect(kinds(node.input({ kind: "not_kept", region: US, ticket }))).toEqual([]);
   expect(node.lag()).toMatchObject({ state: "needs_copy", entries: 9 });
   expect(sent(node.ticks(2))).toMatchObject([{ runs: [] }]);
   expect(kinds(node.taken({ eu: 2 }))).toEqual([]);
@@ -283,22 +281,3 @@ test.each(["failed", "unreachable"] as const)(
     expect(node.lag()).toMatchObject({ entries: 8 });
   },
 );
-
-test("MR-41 a region is given up when its backlog exceeds the configured limit", () => {
-  const node = CoreDriver.streaming({}, { keptChangesMax: 10 });
-  expect(kinds(node.see({ have: vector({ eu: 10 }) }))).toEqual(["load"]);
-  const effects = node.see({ have: vector({ eu: 11 }) });
-  expect(effects).toMatchObject([
-    { kind: "propose", operation: { op: "give_up", region: US } },
-    { event: "region_given_up" },
-  ]);
-  expect(kinds(node.ticks(3))).toEqual([]);
-  const ticket = node.state.givingUp as number;
-  const refused = { kind: "proposed", ticket, outcome: { ok: false } } as const;
-  expect(kinds(node.input(refused))).toEqual([]);
-  expect(kinds(node.ticks(OPTIONS.backoffTicksMax))).toEqual(["propose", "region_given_up"]);
-  node.see({ lost: new Set([US]) });
-  expect(node.lag()).toMatchObject({ state: "given_up" });
-  const never = CoreDriver.streaming({});
-  expect(kinds(never.see({ have: vector({ eu: 1_000_000 }) }))).toEqual(["load"]);
-});

@@ -200,8 +200,6 @@ export function onNotKept(turn: Turn, region: RegionId, ticket: number): void {
   if (loading?.ticket !== ticket) return;
   setSender(turn, region, { loading: null });
   backOff(turn, region, { needsCopy: true });
-  if (turn.s.view.canMerge) return;
-  note(turn, "region_needs_copy", region, `changes of ${loading.origin} are no longer retained`);
 }
 
 export function onReply(

@@ -13,8 +13,6 @@ export interface RegionView {
   /** The latest known version vector of each other region. */
   readonly known: ReadonlyMap<RegionId, Vector>;
   readonly lost: ReadonlySet<RegionId>;
-  /** Whether a region that lacks dropped changes merges by itself, so that none is given up. */
-  readonly canMerge?: boolean | undefined;
 }
 
 export interface SentMessage {
@@ -107,17 +105,6 @@ export interface RegionState {
   readonly waits: readonly { readonly request: RequestId; readonly seq: number }[];
   /** Samples of when local changes were applied, oldest first, for measuring lag. */
   readonly marks: readonly { readonly seq: number; readonly at: number }[];
-  /**
-   * The id of the pending Raft proposal to stop retaining changes for a region that lags too far
-   * behind; null if there is none.
-   */
-  readonly givingUp: number | null;
-  /**
-   * The earliest tick for the next proposal to stop retaining changes for a lagging region. The
-   * delay prevents a duplicate proposal while the result of the previous one is not yet visible
-   * here.
-   */
-  readonly giveUpAt: number;
 }
 
 export const EMPTY_VECTOR: Vector = new Map();
@@ -158,6 +145,4 @@ export const INITIAL_REGION_STATE: RegionState = {
   receivers: new Map(),
   waits: [],
   marks: [],
-  givingUp: null,
-  giveUpAt: 0,
 };

@@ -14,7 +14,7 @@ import {
   onUnreachable,
 } from "./sending.js";
 import { INITIAL_REGION_STATE, type RegionState, type RegionView } from "./state.js";
-import { note, type Turn, takeTicket } from "./turn.js";
+import type { Turn } from "./turn.js";
 import { seqOf } from "./vectors.js";
 import { endWaits, onCancelWait, onWait } from "./waits.js";
 
@@ -39,10 +39,8 @@ export function createRegionCore(
     step: (state, input) => {
       const turn: Turn = { options, rules, s: { ...state }, effects: [] };
       handle(turn, input);
-      if (turn.s.leading) {
+      if (turn.s.leading)
         for (const region of turn.s.view.known.keys()) advanceSender(turn, region);
-        if (!turn.s.view.canMerge) enforceRetentionLimit(turn);
-      }
       return { state: turn.s, effects: turn.effects };
     },
     lag: (state) => lagOf(state, options.self),
@@ -105,7 +103,6 @@ function onRole(turn: Turn, leading: boolean, leader: string | null): void {
   endWaits(turn);
   endReceiving(turn);
   s.senders = new Map();
-  s.givingUp = null;
 }
 
 const MARKS_MAX = 1_024;
@@ -121,24 +118,4 @@ function onApplied(turn: Turn, view: RegionView): void {
   const kept = last?.at === s.now ? s.marks.slice(0, -1) : s.marks;
   const thinned = kept.length < MARKS_MAX ? kept : kept.filter((_, at) => at % 2 === 1);
   s.marks = [...thinned, { seq, at: s.now }];
-}
-
-/**
- * MR-41: stops replicating to a region whose backlog of unacknowledged changes exceeds the
- * configured limit, before the backlog fills the disk.
- */
-function enforceRetentionLimit(turn: Turn): void {
-  const { s, options } = turn;
-  if (options.keptChangesMax === 0 || s.givingUp !== null || s.now < s.giveUpAt) return;
-  const own = seqOf(s.view.have, options.self);
-  for (const [region, known] of s.view.known) {
-    const kept = own - Math.max(seqOf(known, options.self), seqOf(s.view.floor, options.self));
-    if (kept <= options.keptChangesMax || s.view.lost.has(region)) continue;
-    s.givingUp = takeTicket(turn);
-    s.giveUpAt = s.now + options.backoffTicksMax;
-    const operation = { op: "give_up", region } as const;
-    turn.effects.push({ kind: "propose", ticket: s.givingUp, operation });
-    note(turn, "region_given_up", region, `${kept} changes were retained for it`);
-    return;
-  }
 }

@@ -32,7 +32,7 @@ interface Hold {
   activeMs: number;
 }
 
-/** MR-41: bounds the retained changes, from the format level at which regions can merge. */
+/** MR-41: bounds the retained changes. A region that lacks dropped ones merges the state. */
 export class Retention {
   readonly #deps: RetentionDeps;
   readonly #holds = new Map<RegionId, Hold>();

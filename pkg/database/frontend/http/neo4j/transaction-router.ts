@@ -1,4 +1,4 @@
-import { idempotencyKey, singleHeader } from "../../../../admin/http/headers.js";
+import { idempotencyKey } from "../../../../admin/http/headers.js";
 import { principalOf } from "../../../../admin/http/principal.js";
 import { toReplicationError } from "../../../../admin/http/problem.js";
 import type { RouteCall } from "../../../../admin/http/route.js";
@@ -79,7 +79,8 @@ export class TransactionRouter {
 
   async #route(call: RouteCall, request: TransactionRequest): Promise<Body> {
     const { service, signals } = this.#context;
-    const holder = holderOf(call, request.id) || service.nodeId;
+    const holder =
+      Buffer.from(request.id.slice(RANDOM_CHARS), "base64url").toString() || service.nodeId;
     const isLocal = holder === service.nodeId;
     call.reply.header(AFFINITY, Buffer.from(holder).toString("base64"));
     const disconnected = signals.of(call.request);
@@ -155,12 +156,6 @@ function toRequest(
   const principal = { name, role };
   const requestId = idempotencyKey(request);
   return { id, action, statement, parameters, readOnly, principal, requestId, ...shape };
-}
-
-/** The ids of versions up to 0.3.0 do not name their node. @returns an empty string if unknown */
-function holderOf({ request }: RouteCall, id: string): string {
-  const encoded = id.slice(RANDOM_CHARS) || (singleHeader(request, AFFINITY) ?? "");
-  return Buffer.from(encoded, "base64").toString("utf8");
 }
 
 function bodyOf({ body, error, status }: ForwardedResponse): Body | undefined {

@@ -205,8 +205,8 @@ describe("explicit transactions", () => {
     const { id } = await begin();
     const reader = { authorization: "Bearer reader-token-1234567890" };
     expect((await httpRequest(`${url}/${id}`, {}, reader)).status).toBe(404);
-    const affinity = { "neo4j-cluster-affinity": Buffer.from("n2").toString("base64") };
-    const elsewhere = await httpRequest(`${url}/other`, {}, affinity);
+    const ofN2 = id.slice(0, 22) + Buffer.from("n2").toString("base64url");
+    const elsewhere = await httpRequest(`${url}/${ofN2}`, {});
     expect(await elsewhere.text()).toContain("Node n2 holds it: send its requests to http://n2");
     const own = await begin({}, reader);
     const write = await httpRequest(`${url}/${own.id}`, { statement: "CREATE (:A)" }, reader);

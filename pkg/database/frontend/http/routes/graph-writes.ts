@@ -79,7 +79,6 @@ export async function writeBatch(
   sendJsonText(call.reply, 200, `{"results":${results},"receipt":${receiptText(written.receipt)}}`);
 }
 
-/** A header instead of a parameter, because earlier releases reject unknown parameters. */
 function wantsNoResults({ request }: RouteCall): boolean {
   const wanted = request.headers["nornic-results"] ?? "all";
   if (wanted === "all" || wanted === "none") return wanted === "none";
