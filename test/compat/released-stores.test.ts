@@ -235,7 +235,10 @@ function membersOf(release: Release, name: keyof typeof DEPLOYMENTS) {
       NORNICDB_CLUSTER_BIND_ADDR: at(own),
       ...DEPLOYMENTS[name](own, members.find((one) => one !== own) as Member),
     };
-    return Object.assign((program?: string) => start(dataDir, environment, program), { dataDir });
+    return Object.assign((program?: string) => start(dataDir, environment, program), {
+      dataDir,
+      environment,
+    });
   });
 }
 
@@ -269,8 +272,20 @@ describe.each(RELEASES)("data written by %s opens intact", (release) => {
     await holds([await start(dataDir)], release, "standalone");
   });
 
-  it.each(["raft", "pair", "regions"] as const)("%s", async (name) => {
-    await holds(await Promise.all(membersOf(release, name).map((one) => one())), release, name);
+  it.each(["raft", "pair", "regions"] as const)("%s, and its restored snapshot", async (name) => {
+    const members = membersOf(release, name);
+    const nodes = await Promise.all(members.map((one) => one()));
+    await holds(nodes, release, name);
+    const [file, dataDir] = [path.join(newDirectory(), "snapshot"), newDirectory()];
+    const content = await contentOf(nodes[0]);
+    await nornicctl("snapshot", "save", file, "--endpoint", nodes[0].url);
+    await Promise.all(nodes.map(stop));
+    await nornicctl("snapshot", "restore", file, "--data-dir", dataDir);
+    // Only a region can open the store of a region.
+    const { NORNICDB_CLUSTER_NODE_ID: _, ...region } = members[0].environment;
+    const asRegion = { ...region, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true" };
+    const restored = await start(dataDir, name === "regions" ? asRegion : {});
+    expect(await contentOf(restored)).toEqual(content);
   });
 });
 
