@@ -122,9 +122,10 @@ it(
       db.run("INSERT INTO t VALUES ('job')").all("SELECT v FROM t", (error, rows) => console.log(error, rows));`,
     });
     const idle = app.start(b);
-    const other = await open({ env: a });
+    // The cluster forms only when all its initial members run, so the idle one has a node.
+    const [other, third] = await Promise.all([open({ env: a }), open({ env: c })]);
     await until("a leader", () => other.replicator.leaderId() !== null);
-    await open({ env: c }).then((one) => one.ready());
+    await third.ready();
     if (!other.replicator.isLeader()) await other.replicator.transferLeadership({ target: "a" });
     await other.execute("CREATE TABLE t AS SELECT 'leader' AS v");
     // The job needs no setting of the cluster.
