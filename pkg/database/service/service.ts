@@ -49,10 +49,11 @@ export interface WriteOptions {
   readonly isReadable?: boolean | undefined;
 }
 
-export type RowWriteOptions = Pick<
-  WriteOptions,
-  "timeoutMs" | "signal" | "claim" | "durability" | "term"
->;
+export interface RowWriteOptions
+  extends Pick<WriteOptions, "timeoutMs" | "signal" | "durability" | "term"> {
+  /** @internal As in `WriteOptions`. */
+  readonly claim?: JsonValue | undefined;
+}
 
 export interface WriteResult {
   /** One result per operation, in order. */
