@@ -2,7 +2,7 @@
 const ALLOWED = require("./tools/allowed-imports.cjs");
 
 const tests = "\\.test\\.ts$";
-const problemTypes = "^pkg/replication/health/(problem|catalogue)\\.ts$";
+const problemTypes = "^pkg/replication/(problem|catalogue)\\.ts$";
 
 /** Matches a folder or a module, with alternatives in braces. */
 const patternOf = (name) =>
@@ -41,7 +41,10 @@ module.exports = {
       name: "top-files-import-no-subfolder",
       severity: "error",
       comment: "Every subfolder may import these files.",
-      from: { path: "^(pkg/sqlite|pkg/wiring/sqlite)/[^/]+$", pathNot: tests },
+      from: {
+        path: "^(pkg/replication|pkg/sqlite|pkg/wiring/sqlite)/[^/]+$",
+        pathNot: [tests, "^pkg/replication/index\\.ts$"],
+      },
       to: { path: "^$1/[^/]+/" },
     },
     {
@@ -122,7 +125,7 @@ module.exports = {
           "^pkg/replication/(ports|quorum|progress)/",
           "/core/",
           problemTypes,
-          "^pkg/replication/(errors|driver/(effects|disk-conditions)|[a-z-]+/messages)",
+          "^pkg/replication/(errors|replicator|health-types|[a-z-]+/messages)",
         ],
       },
     },

@@ -28,6 +28,16 @@ module.exports = {
   "pkg/runtime": "",
   "pkg/runtime/node": "runtime",
   "pkg/replication": "runtime",
+  ...layers(
+    "pkg/replication",
+    "runtime",
+    `bookmark catalogue command command-envelope errors failover-log health-types limits
+      listen-error mode-names payload peer-credentials problem region-results replicator stored-
+      texts write-routing`.split(/\s+/),
+    `ports wire options quorum progress core history mode admin health upgrade forwarding snapshot
+      set-aside salvage outcomes skip abort verification driver peers arbiter standalone raft
+      ha-standby multi-region client`.split(/\s+/),
+  ),
   "pkg/replication/ports": "replication/errors",
   "pkg/wal": `runtime ${PORTS}`,
   "pkg/transport": `runtime ${PORTS}`,
@@ -70,7 +80,7 @@ module.exports = {
     database/txn`,
   "pkg/database/session": `runtime runtime/node replication threads admin storage
     database/{csv,cypher,sql,txn,service}`,
-  "pkg/database/frontend": `runtime replication/{errors,replicator} admin storage/values
+  "pkg/database/frontend": `runtime replication/{errors,health-types,replicator} admin storage/values
     database/{transfer/database,txn/index,service,session/index,session/sql/index}`,
   "pkg/database/backup": "replication backup storage",
   "pkg/database/wiring": `runtime runtime/node replication wal config backup data-dir admin wiring

@@ -1,5 +1,5 @@
-import type { HealthProblem } from "../../pkg/replication/health/problem.js";
-import type { Health } from "../../pkg/replication/replicator.js";
+import type { Health } from "../../pkg/replication/health-types.js";
+import type { HealthProblem } from "../../pkg/replication/problem.js";
 import type { Json } from "./client.js";
 import { list, show } from "./response-fields.js";
 

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { problem } from "../../pkg/replication/health/catalogue.js";
+import { problem } from "../../pkg/replication/catalogue.js";
 import { run } from "../../test/support/nornicctl.js";
 import { Client, textOf } from "./client.js";
 

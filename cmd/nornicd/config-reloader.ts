@@ -5,7 +5,7 @@ import {
   type LoadedConfig,
   renderProblems,
 } from "../../pkg/config/index.js";
-import type { HealthProblem } from "../../pkg/replication/health/problem.js";
+import type { HealthProblem } from "../../pkg/replication/problem.js";
 import type { Logger, Timers } from "../../pkg/runtime/index.js";
 import type { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
 import {

@@ -1,12 +1,12 @@
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { FILES } from "../../pkg/data-dir/layout.js";
+import { problemIf } from "../../pkg/replication/catalogue.js";
 import {
   pathDefectIn,
   reportStateProblems,
   stateProblemsOf,
 } from "../../pkg/replication/client/state-problems.js";
-import { problemIf } from "../../pkg/replication/health/catalogue.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import type { Observation } from "../../pkg/supervisor/core/state.js";
 import type { Launcher } from "../../pkg/supervisor/instance.js";

@@ -1,13 +1,13 @@
 import type { JsonValue, Position } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { AdminAction } from "../replication/admin/commands.js";
-import { sendAdminCommand } from "../replication/admin/send.js";
 import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.js";
 import {
   type ClusterApplication,
   clusterApplicationOf,
 } from "../replication/client/cluster-application.js";
 import type { ReplicatorClient } from "../replication/client/replicator-client.js";
+import { sendAdminCommand } from "../replication/client/send.js";
 import { withProblems } from "../replication/health/verdict.js";
 import {
   type Health,

@@ -1,6 +1,6 @@
 import { isActiveActive } from "../config/config.js";
 import type { Config } from "../config/index.js";
-import { sendAdminCommand } from "../replication/admin/send.js";
+import { sendAdminCommand } from "../replication/client/send.js";
 import type { Health, ReplicatorClient } from "../replication/index.js";
 import type { ReplicasReport } from "./admin-api.js";
 import { readAvailability } from "./read-availability.js";

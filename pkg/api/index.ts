@@ -77,6 +77,7 @@ export {
   ReplicationError,
 } from "../replication/errors.js";
 export type { FailoverEvent } from "../replication/failover-log.js";
+export type { Divergence } from "../replication/health-types.js";
 export type {
   ApplyOptions,
   Bookmark,
@@ -113,7 +114,7 @@ export type {
 } from "../replication/ports/index.js";
 export { StateMachineError } from "../replication/ports/index.js";
 export type { OfflineState, StateKindDescriptor } from "../replication/ports/state-kind.js";
-export type { AnyBookmark, Divergence, StateReadOptions } from "../replication/replicator.js";
+export type { AnyBookmark, StateReadOptions } from "../replication/replicator.js";
 export type { KeepReplicaResult } from "../replication/verification/report.js";
 export type {
   Address,

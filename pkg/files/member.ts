@@ -4,7 +4,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { messageOf } from "../base/message-of.js";
 import { replicatedFilesDirectory, setAsideFilesDirectory } from "../data-dir/layout.js";
-import { isDiskRefusal } from "../replication/driver/disk-conditions.js";
+import { isDiskRefusal } from "../replication/core/disk-conditions.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Cancel } from "../runtime/index.js";
 import { nextTurn, repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";

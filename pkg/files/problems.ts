@@ -1,6 +1,6 @@
 import { sh } from "../base/shell.js";
-import { problemIf } from "../replication/health/catalogue.js";
-import type { HealthProblem } from "../replication/health/problem.js";
+import { problemIf } from "../replication/catalogue.js";
+import type { HealthProblem } from "../replication/problem.js";
 import { FILE_LIMITS } from "./limits.js";
 import type { FileSettings } from "./listed-paths.js";
 import type { Fault, MemberStatus } from "./protocol.js";

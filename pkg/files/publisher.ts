@@ -1,4 +1,4 @@
-import { isDiskRefusal } from "../replication/driver/disk-conditions.js";
+import { isDiskRefusal } from "../replication/core/disk-conditions.js";
 import { delay } from "../runtime/index.js";
 import { systemTimers } from "../runtime/node/time.js";
 import {

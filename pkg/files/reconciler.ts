@@ -2,7 +2,7 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { lowDiskReason } from "../replication/driver/disk-conditions.js";
+import { lowDiskReason } from "../replication/core/disk-conditions.js";
 import { ReplicationError } from "../replication/errors.js";
 import { codeOf } from "../runtime/node/system-error.js";
 import { freeBytes } from "../runtime/node/volume.js";

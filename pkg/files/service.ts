@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { type Deferred, deferred } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
+import type { FloorGate } from "../replication/client/floor-gate.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { reportStateProblems } from "../replication/client/state-problems.js";
 import { ReplicationError } from "../replication/errors.js";
-import type { FloorGate } from "../replication/upgrade/floor-gate.js";
 import { type Cancel, delay, type Logger } from "../runtime/index.js";
 import { repeatInBackground, systemTimers } from "../runtime/node/time.js";
 import type { FilesEntry } from "../sqlite/format/files.js";

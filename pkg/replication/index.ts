@@ -22,15 +22,23 @@ export type { MemberCalls } from "./client/member-calls.js";
 export { describeFailure, type HostDeps, NodeHost } from "./client/node-host.js";
 export { ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType } from "./command.js";
-export type { ArchiveHost, LogArchive } from "./driver/log-archive.js";
-export type { LogHold } from "./driver/log-retention.js";
-export type { WriteResult } from "./driver/tickets.js";
-export type { GatedWrite, GateHost, WriteGate } from "./driver/write-gate.js";
 export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";
-export type { HealthProblem, ProblemCode, Remedy, RemedyCommand } from "./health/problem.js";
+export type {
+  BackupHealth,
+  Health,
+  HistoryConflict,
+  HistoryHealth,
+  PeerHealth,
+  RegionHealth,
+} from "./health-types.js";
 export { DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
+export type { ArchiveHost, LogArchive } from "./mode/log-archive.js";
+export type { LogHold } from "./mode/log-retention.js";
+export type { WriteResult } from "./mode/tickets.js";
+export type { GatedWrite, GateHost, WriteGate } from "./mode/write-gate.js";
 export { PayloadPacker, unpackPayloads } from "./payload.js";
 export type { PeerCredentials } from "./peer-credentials.js";
+export type { HealthProblem, ProblemCode, Remedy, RemedyCommand } from "./problem.js";
 export type {
   RegionChangeRange,
   RegionComparison,
@@ -41,20 +49,14 @@ export type {
 } from "./region-results.js";
 export {
   type ApplyOptions,
-  type BackupHealth,
   type Bookmark,
   type Durability,
-  type Health,
-  type HistoryConflict,
-  type HistoryHealth,
   MODES,
   type Mode,
-  type PeerHealth,
   READ_LEVELS,
   type ReadLevel,
   type ReadOptions,
   type Receipt,
-  type RegionHealth,
   type Replicator,
   type ReplicatorEvent,
   type WriteOptions,

@@ -1,8 +1,7 @@
 import { type Awaitable, type LogIndex, type Position, toLogIndex } from "../base/index.js";
 import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.js";
+import { problemIf } from "../replication/catalogue.js";
 import { ReplicationError } from "../replication/errors.js";
-import { problemIf } from "../replication/health/catalogue.js";
-import type { HealthProblem } from "../replication/health/problem.js";
 import { warnOnce } from "../replication/options/checker.js";
 import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
 import type {
@@ -13,6 +12,7 @@ import type {
   StateMachine,
 } from "../replication/ports/index.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
+import type { HealthProblem } from "../replication/problem.js";
 import type { Cancel, RuntimeDeps } from "../runtime/index.js";
 import type { AnyDefinition } from "./application-state.js";
 import { ApplyBarrier } from "./capture/apply-barrier.js";

@@ -1,7 +1,7 @@
 import type { Awaitable, JsonValue, LogIndex } from "../base/index.js";
 import { replaceTimestamps } from "../replication/command-envelope.js";
-import type { GatedWrite, GateHost, WriteGate } from "../replication/driver/write-gate.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { GatedWrite, GateHost, WriteGate } from "../replication/mode/write-gate.js";
 import { toTimestamp } from "../replication/payload.js";
 import type { Clock, Logger } from "../runtime/index.js";
 import { decodeLoggedCommand } from "./decode-entry.js";

@@ -1,9 +1,10 @@
 import { isError } from "../base/built-ins.js";
 import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
+import type { Health } from "../replication/health-types.js";
 import { WAIT_OPTIONS } from "../replication/options/call-options.js";
 import type { OptionChecker } from "../replication/options/checker.js";
-import type { Health, WriteOptions } from "../replication/replicator.js";
+import type { WriteOptions } from "../replication/replicator.js";
 import { delay } from "../runtime/index.js";
 import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.js";
 

@@ -8,7 +8,7 @@ import {
   type RegionId,
 } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
-import type { WaitingCalls } from "../replication/driver/tickets.js";
+import type { WaitingCalls } from "../replication/mode/tickets.js";
 import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,

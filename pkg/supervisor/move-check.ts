@@ -1,5 +1,5 @@
 import type { MoveRequest } from "../replication/client/planned-move.js";
-import type { Health } from "../replication/replicator.js";
+import type { Health } from "../replication/health-types.js";
 
 /**
  * Whether the leader should stop its instance for this command. A command that moves nothing, or that

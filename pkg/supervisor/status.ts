@@ -1,9 +1,9 @@
 /** What the supervisor adds to its node's health report. */
 
+import { problem } from "../replication/catalogue.js";
 import type { ApplicationStatus } from "../replication/client/application-status.js";
 import type { ClusterApplication } from "../replication/client/cluster-application.js";
-import { problem } from "../replication/health/catalogue.js";
-import type { HealthProblem } from "../replication/health/problem.js";
+import type { HealthProblem } from "../replication/problem.js";
 import { notServing } from "./core/serving.js";
 import type { Progress, SupervisorOptions, SupervisorState } from "./core/state.js";
 import { isEnding } from "./core/step.js";

@@ -24,7 +24,7 @@ import {
   pathDefectIn,
   reportStateProblems,
 } from "../replication/client/state-problems.js";
-import type { Health } from "../replication/replicator.js";
+import type { Health } from "../replication/health-types.js";
 import { type Cancel, delay, type RuntimeDeps } from "../runtime/index.js";
 import type { Leadership } from "../state-machine/leader-tasks.js";
 import { SUPERVISOR_RULES } from "./core/rules.js";

@@ -9,8 +9,8 @@ import type { MessagePort } from "node:worker_threads";
 import { hasField } from "../base/has-field.js";
 import { SequenceMap } from "../base/sequence-map.js";
 import { toWriteResultData } from "../replication/client/node-host.js";
-import type { WaitingCalls } from "../replication/driver/tickets.js";
 import type { FromNode, WriteResultData } from "../replication/index.js";
+import type { WaitingCalls } from "../replication/mode/tickets.js";
 import type { Entry, StateMachine } from "../replication/ports/index.js";
 import {
   type LocalAcknowledgement,

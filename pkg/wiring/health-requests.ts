@@ -7,10 +7,13 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { FILES } from "../data-dir/layout.js";
-import { CLUSTER_DIAGNOSTICS_ACTION, type NodeDiagnostics } from "../replication/diagnostics.js";
+import {
+  CLUSTER_DIAGNOSTICS_ACTION,
+  type NodeDiagnostics,
+} from "../replication/driver/diagnostics.js";
 import { clusterProblems } from "../replication/health/cluster.js";
-import type { HealthProblem } from "../replication/health/problem.js";
 import type { ReplicatorClient } from "../replication/index.js";
+import type { HealthProblem } from "../replication/problem.js";
 import { type Cancel, delay, type Timers } from "../runtime/time.js";
 import type { NodeSystem } from "./node-system.js";
 

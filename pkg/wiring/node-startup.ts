@@ -10,7 +10,7 @@ import {
   reportStateProblems,
   startObstacles,
 } from "../replication/client/state-problems.js";
-import { FILE_PROBLEMS_TOPIC } from "../replication/diagnostics.js";
+import { FILE_PROBLEMS_TOPIC } from "../replication/driver/diagnostics.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";

@@ -5,8 +5,6 @@ import { holdsState } from "../data-dir/rejoin.js";
 import type { Overruling } from "../replication/abort/overruling.js";
 import { NodeHost } from "../replication/client/node-host.js";
 import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
-import type { Mode } from "../replication/driver/mode.js";
-import type { WaitingCalls } from "../replication/driver/tickets.js";
 import { HistoryGate, NodeHistory } from "../replication/history/index.js";
 import type {
   FromNode,
@@ -15,6 +13,8 @@ import type {
   ReplicationLimits,
   ToNode,
 } from "../replication/index.js";
+import type { Mode } from "../replication/mode/mode.js";
+import type { WaitingCalls } from "../replication/mode/tickets.js";
 import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
 import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
 import type { Mode as ModeName } from "../replication/replicator.js";

@@ -1,10 +1,10 @@
 import type { NodeId } from "../base/index.js";
 import { formatHostPort } from "../config/address.js";
 import type { Config } from "../config/index.js";
-import type { AdminResult } from "../replication/driver/mode.js";
-import { callAdminCommand } from "../replication/driver/peers/admin-rpc.js";
+import { callAdminCommand } from "../replication/admin/admin-rpc.js";
 import { ReplicationError } from "../replication/errors.js";
 import { decodeHistory, type History, LOG_HISTORY_ACTION } from "../replication/history/index.js";
+import type { AdminResult } from "../replication/mode/mode.js";
 import { type PeerConnection, TransportError } from "../replication/ports/index.js";
 import {
   type Seed,

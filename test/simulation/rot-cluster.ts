@@ -19,11 +19,8 @@ import {
   type SnapshotReader,
   StateMachineError,
 } from "../../pkg/replication/ports/index.js";
-import {
-  type IncomingSnapshot,
-  ReplaceableState,
-  Verification,
-} from "../../pkg/replication/verification/index.js";
+import type { IncomingSnapshot } from "../../pkg/replication/snapshot/index.js";
+import { ReplaceableState, Verification } from "../../pkg/replication/verification/index.js";
 import { type Logger, noMetrics } from "../../pkg/runtime/index.js";
 import { settle } from "../../pkg/simulation/settle.js";
 import {

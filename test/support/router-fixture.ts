@@ -1,8 +1,6 @@
 /** One node's router on virtual time. The test chooses the leader and supplies each response. */
 
 import { NO_POSITION, type NodeId, toLogIndex } from "../../pkg/base/index.js";
-import type { SettleRead } from "../../pkg/replication/driver/mode.js";
-import type { Write, WriteResult } from "../../pkg/replication/driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../../pkg/replication/errors.js";
 import {
   encodeForwardResponse,
@@ -11,6 +9,8 @@ import {
 } from "../../pkg/replication/forwarding/forward-wire.js";
 import type { Link } from "../../pkg/replication/forwarding/forwarder.js";
 import { Router, type RouterDeps } from "../../pkg/replication/forwarding/router.js";
+import type { SettleRead } from "../../pkg/replication/mode/mode.js";
+import type { Write, WriteResult } from "../../pkg/replication/mode/tickets.js";
 import type { PeerMessage } from "../../pkg/replication/ports/index.js";
 import type { ReadLevel } from "../../pkg/replication/replicator.js";
 import { settle, VirtualTime } from "./index.js";

@@ -68,6 +68,8 @@ it("the check finds forbidden imports that are lazy, type-only, backwards or in 
     "pkg/admin/type-only.ts": 'export type { Graph } from "../storage/graph.js";',
     "pkg/backup/inline-type.ts": 'export type Graph = import("../storage/graph.js").Graph;',
     "pkg/sqlite/some-worker.ts": 'import "../storage/graph.js";',
+    "pkg/replication/limits.ts": 'import "./driver/node.js";',
+    "pkg/replication/mode/backwards.ts": 'import "../driver/node.js";',
     "pkg/sqlite/errors.ts": 'import "./session/sender.js";',
     "pkg/sqlite/writer/backwards.ts": 'import "../session/sender.js";',
     "pkg/wiring/sqlite/node/backwards.ts": 'import "../thread/role.js";',
@@ -75,6 +77,7 @@ it("the check finds forbidden imports that are lazy, type-only, backwards or in 
   const allowed = {
     "pkg/api/lazy.ts": forbidden["pkg/wiring/lazy.ts"],
     "pkg/storage/graph.ts": "export class Graph {}",
+    "pkg/replication/driver/node.ts": "export {};",
     "pkg/sqlite/session/sender.ts": "export {};",
     "pkg/sqlite/replica/forwards.ts": 'import "../session/sender.js";',
     "pkg/wiring/sqlite/thread/role.ts": "export {};",

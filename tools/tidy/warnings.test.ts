@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { PROBLEM_KINDS } from "../../pkg/replication/health/catalogue.js";
+import { PROBLEM_KINDS } from "../../pkg/replication/catalogue.js";
 import { readSources } from "./sources.js";
 import { findWarnings, type WarningSite } from "./warning-sites.js";
 import { CHOSEN, HARMLESS, KNOWN_GAPS } from "./warnings-list.js";

@@ -1,12 +1,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { sh } from "../../../pkg/base/shell.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
+import { isFailure, needsAttention } from "../../../pkg/replication/health/verdict.js";
 import {
   diagnosisText,
   type HealthProblem,
   type ProblemCode,
-} from "../../../pkg/replication/health/problem.js";
-import { isFailure, needsAttention } from "../../../pkg/replication/health/verdict.js";
+} from "../../../pkg/replication/problem.js";
 import { EXIT } from "../../exit-codes.js";
 import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
 import { attributed, leaderReport, ownReport } from "../health-reports.js";

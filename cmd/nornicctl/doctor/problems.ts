@@ -1,8 +1,8 @@
-import { problem, problemIf } from "../../../pkg/replication/health/catalogue.js";
+import { problem, problemIf } from "../../../pkg/replication/catalogue.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import type { HealthProblem } from "../../../pkg/replication/health/problem.js";
 import { needsAttention } from "../../../pkg/replication/health/verdict.js";
-import type { Health } from "../../../pkg/replication/replicator.js";
+import type { Health } from "../../../pkg/replication/health-types.js";
+import type { HealthProblem } from "../../../pkg/replication/problem.js";
 import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import { attributed, ownReport } from "../health-reports.js";

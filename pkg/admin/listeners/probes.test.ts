@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
+import { problem } from "../../replication/catalogue.js";
 import {
   type ApplicationStatus,
   applicationOf,
   reportApplication,
 } from "../../replication/client/application-status.js";
 import { stateProblemsOf } from "../../replication/client/state-problems.js";
-import { problem } from "../../replication/health/catalogue.js";
 import { withProblems } from "../../replication/health/verdict.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { runChecks } from "../monitoring/health-checks.js";

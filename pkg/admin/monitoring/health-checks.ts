@@ -1,15 +1,10 @@
 import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import {
-  CHECK_NAMES,
-  type CheckName,
-  problem,
-  problemIf,
-} from "../../replication/health/catalogue.js";
-import type { HealthProblem, ProblemCode } from "../../replication/health/problem.js";
+import { CHECK_NAMES, type CheckName, problem, problemIf } from "../../replication/catalogue.js";
 import { failureOf } from "../../replication/health/verdict.js";
 import type { Health, Replicator } from "../../replication/index.js";
 import { ReplicationError } from "../../replication/index.js";
+import type { HealthProblem, ProblemCode } from "../../replication/problem.js";
 import type { Timers } from "../../runtime/index.js";
 
 export { CHECK_NAMES, type CheckName };

@@ -1,4 +1,4 @@
-import type { HealthProblem } from "../../replication/health/problem.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import type { Gauge, Metrics } from "../../runtime/index.js";
 
 /** Counts the problems of a node or a witness. A problem that has ended has no sample. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { compactableIndex } from "../../replication/driver/log-retention.js";
+import { compactableIndex } from "../../replication/mode/log-retention.js";
 import { silentLogger } from "../../runtime/index.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { NodeArchive, type NodeArchiveDeps } from "./node-archive.js";

@@ -8,6 +8,7 @@ import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
 import { startCountdown } from "../../replication/client/countdown.js";
+import { FloorGate } from "../../replication/client/floor-gate.js";
 import {
   type Command,
   READ_LEVELS,
@@ -15,7 +16,6 @@ import {
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
-import { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
 import type { Random } from "../../runtime/index.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";

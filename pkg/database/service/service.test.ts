@@ -6,7 +6,7 @@ import type { Principal } from "../../admin/auth/principal.js";
 import { SERVICE_LIMITS } from "../../admin/limits.js";
 import { deferred, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
-import { problem } from "../../replication/health/catalogue.js";
+import { problem } from "../../replication/catalogue.js";
 import { ReplicationError } from "../../replication/index.js";
 import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
 import { parseTimeoutMs } from "./timeout.js";

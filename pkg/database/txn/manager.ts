@@ -1,5 +1,6 @@
 import { type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { FloorGate } from "../../replication/client/floor-gate.js";
 import {
   type MemberCalls,
   type ReadLevel,
@@ -9,7 +10,6 @@ import {
   type ReplicatorClient,
 } from "../../replication/index.js";
 import { isProbeRefusal } from "../../replication/stored-texts.js";
-import { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
 import type { Operation, SqliteStorage } from "../../storage/index.js";
 import type { SessionClient } from "./activity.js";

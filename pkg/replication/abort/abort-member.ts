@@ -6,10 +6,10 @@ import {
   type Position,
 } from "../../base/index.js";
 import { delay, type RuntimeDeps } from "../../runtime/index.js";
-import type { CoreView } from "../driver/effects.js";
-import type { AbortHost, AdminResult } from "../driver/mode.js";
-import { handleAdminCommand } from "../driver/peers/admin-rpc.js";
+import { handleAdminCommand } from "../admin/admin-rpc.js";
+import type { CoreView } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
+import type { AbortHost, AdminResult } from "../mode/mode.js";
 import { type Entry, MessageType, type RequestHandler } from "../ports/index.js";
 import { encodeAbort } from "./abort-entry.js";
 import {

@@ -6,8 +6,8 @@
  * further one until its release or its leader changes, or the commands end.
  */
 import type { Clock } from "../../runtime/index.js";
-import type { Diagnosis } from "../health/problem.js";
 import type { Timeline } from "../history/history.js";
+import type { Diagnosis } from "../problem.js";
 import { keyOf } from "./core.js";
 
 /** A copy has helped if it lasts this long. One is tried again after this long without a command. */

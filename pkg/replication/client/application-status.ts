@@ -1,7 +1,7 @@
 /** The state of the application that a member hosts, for health reports and probes. */
 
-import { problemIf } from "../health/catalogue.js";
-import type { ProblemCode } from "../health/problem.js";
+import { problemIf } from "../catalogue.js";
+import type { ProblemCode } from "../problem.js";
 import { reportStateProblems } from "./state-problems.js";
 
 /** The names of the states and fields are a peer format. */

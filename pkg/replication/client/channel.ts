@@ -1,13 +1,14 @@
 import type { JsonValue, Position } from "../../base/index.js";
-import type { AdminCommand, AdminTimeout, MemberRequest } from "../driver/mode.js";
 import type { Grant, LeaseMemory } from "../driver/read-lease.js";
-import type { ReadRequest } from "../driver/waiting-reads.js";
 import type { ErrorData } from "../errors.js";
+import type { Health } from "../health-types.js";
 import type { BookmarkTimelines } from "../history/index.js";
+import type { AdminCommand, AdminTimeout, MemberRequest } from "../mode/mode.js";
+import type { ReadRequest } from "../mode/waiting-reads.js";
 import type { PackedPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
-import type { Durability, Health, ReplicatorEvent } from "../replicator.js";
+import type { Durability, ReplicatorEvent } from "../replicator.js";
 import type { WriteRouting } from "../write-routing.js";
 
 /**

@@ -1,8 +1,8 @@
 /** Where the application of `run` serves, or why it does not, from the reports of the supervisors. */
 
 import { formatList } from "../../base/index.js";
-import type { HealthProblem } from "../health/problem.js";
-import type { Health } from "../replicator.js";
+import type { Health } from "../health-types.js";
+import type { HealthProblem } from "../problem.js";
 import type { ApplicationStatus } from "./application-status.js";
 import type { MemberCalls, MemberResponse } from "./member-calls.js";
 

@@ -1,7 +1,7 @@
 import { messageOf } from "../../base/message-of.js";
-import type { MemberRequest } from "../driver/mode.js";
-import type { MemberCall, MemberFailure, MemberReply } from "../driver/peers/member-requests.js";
+import type { MemberCall, MemberFailure, MemberReply } from "../admin/member-requests.js";
 import type { ErrorData } from "../errors.js";
+import type { MemberRequest } from "../mode/mode.js";
 
 export type MemberResponse<T> = { readonly node: string; readonly value: T } | MemberFailure;
 

@@ -1,6 +1,7 @@
 import type { Awaitable, JsonValue } from "../../base/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
+import type { Health, RegionHealth } from "../health-types.js";
 import { operationOptions } from "../options/call-options.js";
 import { OptionChecker } from "../options/checker.js";
 import { ANY, oneOf, STRING, strict } from "../options/rules.js";
@@ -9,7 +10,7 @@ import type {
   RegionRepairResult,
   RegionsVerification,
 } from "../region-results.js";
-import type { Health, Receipt, RegionHealth, WriteOptions } from "../replicator.js";
+import type { Receipt, WriteOptions } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import { isUnnamedLoser, keepSoleLoser } from "./conflict-lookup.js";
 import { RaftGroupReplicator } from "./raft-replicator.js";

@@ -1,13 +1,11 @@
 import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import type { MemberRequest } from "../driver/mode.js";
 import {
   type ClientResult,
   type ClientWrite,
   type NodeDeps,
   ReplicationNode,
 } from "../driver/node.js";
-import type { WaitingCalls } from "../driver/tickets.js";
 import {
   applicationErrorsOf,
   type ErrorData,
@@ -16,6 +14,8 @@ import {
   toErrorData,
 } from "../errors.js";
 import { listenError } from "../listen-error.js";
+import type { MemberRequest } from "../mode/mode.js";
+import type { WaitingCalls } from "../mode/tickets.js";
 import { unpackPayloads } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import { type Entry, LogError, StateMachineError } from "../ports/index.js";

@@ -2,8 +2,8 @@ import { NO_POSITION, type Position } from "../../base/index.js";
 import { onAbort } from "../../base/on-abort.js";
 import { SequenceMap } from "../../base/sequence-map.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
+import { GRACE_MS_MAX } from "../mode/large-entries.js";
 import type { Receipt } from "../replicator.js";
 import { rejectWithCallerStack } from "./caller-stack.js";
 

@@ -1,5 +1,5 @@
 import type { Position } from "../../base/index.js";
-import type { Health } from "../replicator.js";
+import type { Health } from "../health-types.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import {
   ClusterReplicator,

@@ -1,5 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
-import type { Health, Mode, RegionHealth } from "../replicator.js";
+import type { Health, RegionHealth } from "../health-types.js";
+import type { Mode } from "../replicator.js";
 
 /** The replication progress of one other node or region. */
 export interface ReplicaProgress {

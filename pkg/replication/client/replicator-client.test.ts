@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { type NodeId, type RequestId, toLogIndex, toTerm } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
+import type { Health } from "../health-types.js";
 import { DEFAULT_LIMITS } from "../limits.js";
-import type { Health } from "../replicator.js";
 import type { FromNode, ToNode } from "./channel.js";
 import { ReplicatorClient } from "./replicator-client.js";
 

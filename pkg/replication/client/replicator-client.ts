@@ -21,17 +21,18 @@ import {
   type Timers,
 } from "../../runtime/index.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../admin/commands.js";
+import { CALL_MEMBERS, type MemberReply } from "../admin/member-requests.js";
 import type { Command } from "../command.js";
-import { EXPIRE_ACTION } from "../driver/expiry.js";
-import { extraTimeoutMs } from "../driver/large-entries.js";
-import type { AdminCommand } from "../driver/mode.js";
-import { CALL_MEMBERS, type MemberReply } from "../driver/peers/member-requests.js";
 import { ReadLease } from "../driver/read-lease.js";
-import type { ReadRequest } from "../driver/waiting-reads.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
 import { withProblems } from "../health/verdict.js";
+import type { Health } from "../health-types.js";
 import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
 import type { ReplicationLimits } from "../limits.js";
+import { EXPIRE_ACTION } from "../mode/expiry.js";
+import { extraTimeoutMs } from "../mode/large-entries.js";
+import type { AdminCommand } from "../mode/mode.js";
+import type { ReadRequest } from "../mode/waiting-reads.js";
 import {
   READ_OPTIONS,
   TIMEOUT_OPTIONS,
@@ -46,7 +47,6 @@ import { RAISE_VERSION_ACTION } from "../ports/format-level.js";
 import type {
   ApplyOptions,
   BarrierOptions,
-  Health,
   Mode,
   ReadLevel,
   ReadOptions,

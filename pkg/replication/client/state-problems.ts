@@ -1,4 +1,4 @@
-import type { HealthProblem, ProblemCode } from "../health/problem.js";
+import type { HealthProblem, ProblemCode } from "../problem.js";
 
 export type ProblemSource = () => readonly HealthProblem[];
 

@@ -1,8 +1,8 @@
 import type { RequestId } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
-import type { Write } from "../driver/tickets.js";
 import type { ReplicationLimits } from "../limits.js";
+import type { Write } from "../mode/tickets.js";
 import { PayloadPacker } from "../payload.js";
 import type { WriteRouting } from "../write-routing.js";
 import type { ToNode } from "./channel.js";

@@ -1,9 +1,5 @@
 import type { LogIndex, Position } from "../../base/index.js";
-import {
-  type DiskConditions,
-  diskPressureReason,
-  SPACE_AVAILABLE,
-} from "../driver/disk-conditions.js";
+import { type DiskConditions, diskPressureReason, SPACE_AVAILABLE } from "./disk-conditions.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, note } from "./turn.js";
 

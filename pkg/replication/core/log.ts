@@ -1,9 +1,9 @@
 import { invariant, type LogIndex, type Position, type Term } from "../../base/index.js";
-import { FULL } from "../driver/disk-conditions.js";
-import type { Proposal } from "../driver/effects.js";
 import type { Entry, EntryKind, HardState } from "../ports/index.js";
 import { appended, lastPosition, type TermRun, truncated } from "../progress/index.js";
 import { setDiskConditions } from "./applying.js";
+import { FULL } from "./disk-conditions.js";
+import type { Proposal } from "./effects.js";
 import type { PendingBatch } from "./state.js";
 import { type LogTurn, refuse } from "./turn.js";
 

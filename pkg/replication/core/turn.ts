@@ -1,6 +1,6 @@
 import { invariant, type LogIndex, type NodeId } from "../../base/index.js";
-import type { Effect, Step } from "../driver/effects.js";
 import type { Entry } from "../ports/index.js";
+import type { Effect, Step } from "./effects.js";
 import type { HeldMessage, LogState } from "./state.js";
 
 /**

@@ -1,8 +1,8 @@
 import type { LogIndex, Position } from "../../base/index.js";
 import type { Logger } from "../../runtime/index.js";
 import type { ReplicationLimits } from "../limits.js";
+import type { CompactionCause } from "../mode/log-retention.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
-import type { CompactionCause } from "./log-retention.js";
 
 export interface CompactorDeps {
   readonly log: LogStore;

@@ -1,11 +1,11 @@
 import type { FileSystem, Logger } from "../../runtime/index.js";
+import { type DiskCheck, FULL, lowDiskReason } from "../core/disk-conditions.js";
+import { isAbort } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
+import type { Write } from "../mode/tickets.js";
 import { unreservedBytes } from "../ports/disk-space.js";
 import type { StateMachine } from "../ports/index.js";
-import { type DiskCheck, FULL, lowDiskReason } from "./disk-conditions.js";
-import { isAbort } from "./effects.js";
-import type { Write } from "./tickets.js";
 
 /**
  * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's

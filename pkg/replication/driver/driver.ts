@@ -1,6 +1,8 @@
 import { isError } from "../../base/built-ins.js";
 import { InvariantViolation, invariant, type Position } from "../../base/index.js";
+import type { Core, CoreView, Effect, Input } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
+import type { WriteResult } from "../mode/tickets.js";
 import {
   type ApplyResult,
   type Entry,
@@ -8,8 +10,6 @@ import {
   LogError,
   type LogStore,
 } from "../ports/index.js";
-import type { Core, CoreView, Effect, Input } from "./effects.js";
-import type { WriteResult } from "./tickets.js";
 import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
 
 export type TicketResult = WriteResult & { readonly ticket: number };

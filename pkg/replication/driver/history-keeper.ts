@@ -1,6 +1,7 @@
 import type { JsonValue, LogIndex, NodeId, Term } from "../../base/index.js";
+import type { CoreView } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
-import type { HealthProblem } from "../health/problem.js";
+import type { Health } from "../health-types.js";
 import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
@@ -16,9 +17,9 @@ import {
 } from "../history/index.js";
 import { lastWriteOf } from "../history/log-history.js";
 import type { Entry, LogStore } from "../ports/index.js";
-import type { Health, Mode } from "../replicator.js";
+import type { HealthProblem } from "../problem.js";
+import type { Mode } from "../replicator.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
-import type { CoreView } from "./effects.js";
 
 export interface HistoryKeeperDeps {
   readonly mode: Mode;

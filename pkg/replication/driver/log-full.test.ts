@@ -5,10 +5,10 @@ import { type LogIndex, NO_POSITION, type Term } from "../../base/index.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
+import type { Core, CoreView, Effect } from "../core/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { HardState } from "../ports/index.js";
 import { Driver } from "./driver.js";
-import type { Core, CoreView, Effect } from "./effects.js";
 
 type Persist = Extract<Effect, { kind: "persist" }>;
 type Begin = { readonly kind: "begin"; readonly persist: Persist };

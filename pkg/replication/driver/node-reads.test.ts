@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { deferred, type LogIndex, type Position, type Term } from "../../base/index.js";
-import type { CoreView } from "./effects.js";
-import type { SettleRead } from "./mode.js";
+import type { CoreView } from "../core/effects.js";
+import type { SettleRead } from "../mode/mode.js";
 import { NodeReads } from "./node-reads.js";
 
 const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as Term });

@@ -1,9 +1,9 @@
 import type { Position } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
+import { type CoreView, lagOf } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
-import { type CoreView, lagOf } from "./effects.js";
-import type { SettleRead } from "./mode.js";
-import { lagging, type ReadRequest, WaitingReads } from "./waiting-reads.js";
+import type { SettleRead } from "../mode/mode.js";
+import { lagging, type ReadRequest, WaitingReads } from "../mode/waiting-reads.js";
 
 export interface NodeReadsDeps {
   readonly clock: Clock;

@@ -9,12 +9,14 @@ import {
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
 import type { AbortingStateMachine } from "../abort/aborting-state-machine.js";
+import { toReplicationError } from "../admin/admin-rpc.js";
+import { problem, problemIf } from "../catalogue.js";
+import { type CoreView, lagOf } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
-import { problem, problemIf } from "../health/catalogue.js";
-import type { HealthProblem } from "../health/problem.js";
 import { ProblemLog } from "../health/problem-log.js";
 import { reportProblems } from "../health/report-problems.js";
 import { verdictOf } from "../health/verdict.js";
+import type { Health } from "../health-types.js";
 import type { LevelProtection } from "../history/health.js";
 import {
   type BookmarkTimelines,
@@ -22,9 +24,26 @@ import {
   type HistoryGate,
   type NodeHistory,
 } from "../history/index.js";
+import { info } from "../mode/events.js";
+import { EXPIRE_ACTION, expiredUnsent } from "../mode/expiry.js";
+import { LargeEntries } from "../mode/large-entries.js";
+import { LatencyHistory } from "../mode/latency-history.js";
+import {
+  ACTIVATE_BACKUP_ACTION,
+  type ArchiveHost,
+  type LogArchive,
+  refusalOf,
+  STATE_MODIFIED_ACTION,
+} from "../mode/log-archive.js";
+import type { AdminCommand, AdminTimeout, MemberRequest, Mode, ModeHost } from "../mode/mode.js";
+import { admitByTerm, isFenced } from "../mode/term-fence.js";
+import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "../mode/tickets.js";
+import type { ReadRequest } from "../mode/waiting-reads.js";
+import { COORDINATE_ACTION, type GateHost, type WriteGate } from "../mode/write-gate.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
 import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
-import type { Health, Mode as ModeName, ReplicatorEvent } from "../replicator.js";
+import type { HealthProblem } from "../problem.js";
+import type { Mode as ModeName, ReplicatorEvent } from "../replicator.js";
 import type { SetAside } from "../set-aside/index.js";
 import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
@@ -32,33 +51,15 @@ import type { ApplyWatchdog } from "./apply-watchdog.js";
 import { Compactor, LOAD_INSTALLED_ACTION } from "./compactor.js";
 import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
 import { Driver, type TicketResult } from "./driver.js";
-import { type CoreView, lagOf } from "./effects.js";
-import { info } from "./events.js";
-import { EXPIRE_ACTION, expiredUnsent } from "./expiry.js";
 import { HistoryKeeper } from "./history-keeper.js";
-import { LargeEntries } from "./large-entries.js";
-import { LatencyHistory } from "./latency-history.js";
 import { LeaseMirror } from "./lease-mirror.js";
-import {
-  ACTIVATE_BACKUP_ACTION,
-  type ArchiveHost,
-  type LogArchive,
-  refusalOf,
-  STATE_MODIFIED_ACTION,
-} from "./log-archive.js";
 import { LogPresence } from "./log-presence.js";
-import type { AdminCommand, AdminTimeout, MemberRequest, Mode, ModeHost } from "./mode.js";
 import { NodeReads } from "./node-reads.js";
-import { toReplicationError } from "./peers/admin-rpc.js";
 import { ReadLeaseGrantor } from "./read-lease.js";
 import { checkLogMatchesState } from "./recovery-check.js";
 import { Scrubber } from "./scrubber.js";
 import { SpaceReclaimer } from "./space-reclaimer.js";
 import { SyncWatchdog } from "./sync-watchdog.js";
-import { admitByTerm, isFenced } from "./term-fence.js";
-import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "./tickets.js";
-import type { ReadRequest } from "./waiting-reads.js";
-import { COORDINATE_ACTION, type GateHost, type WriteGate } from "./write-gate.js";
 
 export interface NodeIdentity {
   readonly mode: ModeName;

@@ -1,6 +1,6 @@
 import type { LogIndex, Position, Term } from "../../base/index.js";
+import type { CoreView } from "../core/effects.js";
 import type { ReadLevel } from "../replicator.js";
-import type { CoreView } from "./effects.js";
 import { mirroredGrant, NO_GRANT } from "./lease-mirror.js";
 
 /**

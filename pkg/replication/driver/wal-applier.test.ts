@@ -5,10 +5,10 @@ import { type LogIndex, NO_POSITION } from "../../base/index.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
+import type { Core, CoreView } from "../core/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import { type Entry, StateMachineError } from "../ports/index.js";
 import { Driver } from "./driver.js";
-import type { Core, CoreView } from "./effects.js";
 
 type Commit = { readonly kind: "commit"; readonly upTo: LogIndex };
 type Nothing = { readonly kind: "nothing" };

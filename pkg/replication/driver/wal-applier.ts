@@ -6,6 +6,7 @@ import {
   type Position,
 } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import type { Input } from "../core/effects.js";
 import type { ReplicationLimits } from "../limits.js";
 import {
   type ApplyResult,
@@ -17,7 +18,6 @@ import {
 import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import { ApplyBatchSize } from "./apply-batch-size.js";
-import type { Input } from "./effects.js";
 
 export interface WalApplierDeps {
   readonly log: LogStore;

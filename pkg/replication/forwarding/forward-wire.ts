@@ -1,5 +1,4 @@
 import { isSafeCount, type JsonValue } from "../../base/index.js";
-import type { WriteResult } from "../driver/tickets.js";
 import {
   applicationErrorsOf,
   ERROR_CODES,
@@ -7,6 +6,7 @@ import {
   fromErrorData,
   toErrorData,
 } from "../errors.js";
+import type { WriteResult } from "../mode/tickets.js";
 import { type PackedPayloads, unpackPayloads } from "../payload.js";
 import {
   type ApplyResult,

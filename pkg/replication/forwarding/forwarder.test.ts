@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import type { NodeId } from "../../base/index.js";
-import type { WriteResult } from "../driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../errors.js";
+import type { WriteResult } from "../mode/tickets.js";
 import { TransportError } from "../ports/index.js";
 import { Forwarder } from "./forwarder.js";
 

@@ -1,11 +1,11 @@
 import { invariant, type NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { expiredUnsent } from "../driver/expiry.js";
-import { GRACE_MS_MAX } from "../driver/large-entries.js";
-import { isFenced } from "../driver/term-fence.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
-import { toLeaderCallError } from "../leader-call-error.js";
+import { expiredUnsent } from "../mode/expiry.js";
+import { GRACE_MS_MAX } from "../mode/large-entries.js";
+import { toLeaderCallError } from "../mode/leader-call-error.js";
+import { isFenced } from "../mode/term-fence.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import { Backoff } from "./backoff.js";
 import { ROUTING_RULES } from "./rules.js";
 

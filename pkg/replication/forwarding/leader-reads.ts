@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
-import type { SettleRead } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
+import type { SettleRead } from "../mode/mode.js";
 import { Backoff } from "./backoff.js";
 import type { ForwarderDeps } from "./forwarder.js";
 import { ROUTING_RULES } from "./rules.js";

@@ -1,6 +1,6 @@
 import type { NodeId, Position } from "../../base/index.js";
-import type { AdminCommand, AdminResult, SettleRead } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand, AdminResult, SettleRead } from "../mode/mode.js";
 import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import type { LeaderReads } from "./leader-reads.js";
 

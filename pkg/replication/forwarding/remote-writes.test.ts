@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { settle } from "../../../test/support/index.js";
 import { resultOf } from "../../../test/support/router-fixture.js";
 import type { NodeId } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write } from "../mode/tickets.js";
 import { MessageType } from "../ports/index.js";
 import {
   decodeForwardResponse,

@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import type { PeerMessage } from "../ports/index.js";
 import {
   encodeForwardResponse,

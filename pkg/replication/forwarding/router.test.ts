@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
 import { NO_POSITION, type NodeId, toLogIndex } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
 import { type ErrorCode, ReplicationError } from "../errors.js";
+import type { Write } from "../mode/tickets.js";
 import type { PeerMessage } from "../ports/index.js";
 import { forwardedWrites, forwardMessage } from "./forward-wire.js";
 import { RemoteWrites } from "./remote-writes.js";

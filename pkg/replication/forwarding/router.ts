@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
-import { extraTimeoutMs, GRACE_MS_MAX } from "../driver/large-entries.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../mode/large-entries.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import type { PeerMessage } from "../ports/index.js";
 import { decodeForwardResponse, forwardMessage, isOutOfOrder } from "./forward-wire.js";
 import { type ForwardedWrite, Forwarder, type ForwarderDeps, type Link } from "./forwarder.js";

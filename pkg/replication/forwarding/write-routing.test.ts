@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.js";
-import { GRACE_MS_MAX } from "../driver/large-entries.js";
 import { ReplicationError } from "../errors.js";
+import { GRACE_MS_MAX } from "../mode/large-entries.js";
 import type { WriteRouting } from "../write-routing.js";
 
 const MIB = 1024 * 1024;

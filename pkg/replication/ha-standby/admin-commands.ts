@@ -1,7 +1,7 @@
 import type { NodeId, Term } from "../../base/index.js";
-import type { AdminCommand, AdminResult } from "../driver/mode.js";
-import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand, AdminResult } from "../mode/mode.js";
+import type { CoreRequest, Refusal } from "../mode/tickets.js";
 import type { HaEffect, HaInput } from "./core/effects.js";
 import type { NodeNames } from "./node-names.js";
 

@@ -1,4 +1,4 @@
-import { problem } from "../health/catalogue.js";
+import { problem } from "../catalogue.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { Arbiter } from "../ports/index.js";
 

@@ -2,8 +2,8 @@ import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { readFile, replaceFile } from "../../runtime/files.js";
 import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
-import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand } from "../mode/mode.js";
 
 const FILE = "failover-pause.json";
 const BYTES_MAX = 1_024;

@@ -1,4 +1,4 @@
-import type { Health } from "../replicator.js";
+import type { Health } from "../health-types.js";
 import type { HaSettings } from "./mode-deps.js";
 
 /** The parts of a pair that work. */

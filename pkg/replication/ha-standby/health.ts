@@ -1,11 +1,11 @@
 import type { NodeId } from "../../base/index.js";
-import { diskProblems } from "../driver/disk-conditions.js";
-import type { ModeHealth } from "../driver/mode.js";
-import { problem, problemIf } from "../health/catalogue.js";
-import type { HealthProblem } from "../health/problem.js";
+import { problem, problemIf } from "../catalogue.js";
+import { diskProblems } from "../core/disk-conditions.js";
+import type { Health, PeerHealth } from "../health-types.js";
+import type { ModeHealth } from "../mode/mode.js";
 import type { LogStore } from "../ports/index.js";
+import type { HealthProblem } from "../problem.js";
 import { lagBytes, type ReplicaPosition } from "../progress/index.js";
-import type { Health, PeerHealth } from "../replicator.js";
 import type { HaState } from "./core/state.js";
 import type { HaCore } from "./core/step.js";
 import { type HaView, LOG_INCOMPLETE, type StandbyView } from "./core/view.js";

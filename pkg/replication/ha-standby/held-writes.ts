@@ -1,5 +1,5 @@
 import type { Clock } from "../../runtime/index.js";
-import type { Write } from "../driver/tickets.js";
+import type { Write } from "../mode/tickets.js";
 
 export interface HeldWritesDeps {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import type { Metrics } from "../../runtime/index.js";
-import type { Effect } from "../driver/effects.js";
-import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
-import type { PromiseFile } from "../driver/peers/promise-file.js";
+import type { Effect } from "../core/effects.js";
+import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.js";
+import type { PromiseFile } from "../peers/promise-file.js";
 import type { Arbiter } from "../ports/index.js";
 import type { SalvageSnapshots } from "../salvage/salvage-snapshots.js";
 import type { HaEffect } from "./core/effects.js";

@@ -1,19 +1,19 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
+import type { Core } from "../core/effects.js";
 import type { Acknowledgeable } from "../core/state.js";
-import type { Core } from "../driver/effects.js";
-import type { LogHold } from "../driver/log-retention.js";
+import { ReplicationError } from "../errors.js";
+import { READ_HERE } from "../forwarding/index.js";
+import type { Rehearsal } from "../health/rehearsals.js";
+import type { TimelineCause } from "../history/index.js";
+import type { LogHold } from "../mode/log-retention.js";
 import type {
   AdminCommand,
   AdminTask,
   ModeHealth,
   SettleAdminCommand,
   SettleRead,
-} from "../driver/mode.js";
-import { type HandoverCause, PeerMode } from "../driver/peers/peer-mode.js";
-import { ReplicationError } from "../errors.js";
-import { READ_HERE } from "../forwarding/index.js";
-import type { Rehearsal } from "../health/rehearsals.js";
-import type { TimelineCause } from "../history/index.js";
+} from "../mode/mode.js";
+import { type HandoverCause, PeerMode } from "../peers/peer-mode.js";
 import {
   type Entry,
   FIRST_FORMAT,

@@ -1,5 +1,5 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { CoreView } from "../driver/effects.js";
+import type { CoreView } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
 import type { HaEffect, HaStep } from "./core/effects.js";
 import type { HaState } from "./core/state.js";

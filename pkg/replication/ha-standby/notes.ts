@@ -1,4 +1,4 @@
-import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../driver/events.js";
+import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.js";
 import type { HaNote } from "./core/effects.js";
 
 export const HA_EVENTS: EventTexts<HaNote> = {

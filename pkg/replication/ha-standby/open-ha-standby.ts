@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { noMetrics } from "../../runtime/index.js";
-import { PromiseFile } from "../driver/peers/promise-file.js";
+import { PromiseFile } from "../peers/promise-file.js";
 import type { LogStore, StateMachine } from "../ports/index.js";
 import { SALVAGE_DIRECTORY } from "../salvage/salvage-files.js";
 import { SalvageSnapshots } from "../salvage/salvage-snapshots.js";

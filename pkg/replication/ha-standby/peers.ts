@@ -1,8 +1,8 @@
 import type { NodeId, Term } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
-import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
+import { InFlightAppends } from "../peers/in-flight-appends.js";
+import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import { isConnectionRefused, MessageType } from "../ports/index.js";
 import { DelayedAcks } from "./delayed-acks.js";

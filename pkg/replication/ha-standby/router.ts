@@ -1,8 +1,8 @@
 import { type LogIndex, type NodeId, toLogIndex } from "../../base/index.js";
-import type { SettleRead } from "../driver/mode.js";
-import type { Refusal, Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
 import { Router, type RouterDeps } from "../forwarding/index.js";
+import type { SettleRead } from "../mode/mode.js";
+import type { Refusal, Write } from "../mode/tickets.js";
 import type { HaView } from "./core/view.js";
 
 export interface HaRouterDeps extends Omit<RouterDeps, "leader" | "noLeader" | "confirm"> {

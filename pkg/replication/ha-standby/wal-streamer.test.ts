@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import type { LogIndex, NodeId, Term } from "../../base/index.js";
 import type { SendEntries } from "../core/sending.js";
-import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
+import { InFlightAppends } from "../peers/in-flight-appends.js";
 import type { LogStore } from "../ports/index.js";
 import type { HaInput } from "./core/effects.js";
 import type { HaState } from "./core/state.js";

@@ -1,6 +1,6 @@
-import type { Health } from "../replicator.js";
-import { problem } from "./catalogue.js";
-import type { HealthProblem } from "./problem.js";
+import { problem } from "../catalogue.js";
+import type { Health } from "../health-types.js";
+import type { HealthProblem } from "../problem.js";
 
 /**
  * Lists a node's problems, followed by those that only other members report.

@@ -1,6 +1,6 @@
+import { problem } from "../catalogue.js";
 import { type Transport, TransportError } from "../ports/index.js";
-import { problem } from "./catalogue.js";
-import type { ProblemCode } from "./problem.js";
+import type { ProblemCode } from "../problem.js";
 import type { Rehearsal } from "./rehearsals.js";
 
 const NOT_CONNECTED: readonly ProblemCode[] = [

@@ -1,5 +1,5 @@
 import type { Counter, Metrics } from "../../runtime/index.js";
-import type { RegionHealth } from "../replicator.js";
+import type { RegionHealth } from "../health-types.js";
 
 /** Per-region gauges. Only the leader exports them. */
 export class RegionMetrics {

@@ -1,6 +1,6 @@
-import type { RegionHealth } from "../replicator.js";
-import { problemIf } from "./catalogue.js";
-import type { Diagnosis, HealthProblem, ProblemCode } from "./problem.js";
+import { problemIf } from "../catalogue.js";
+import type { RegionHealth } from "../health-types.js";
+import type { Diagnosis, HealthProblem, ProblemCode } from "../problem.js";
 
 /** @param diagnosis - what `report.reason` was rendered from */
 export function regionProblems(report: RegionHealth, diagnosis?: Diagnosis): HealthProblem[] {

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/message-of.js";
 import type { Clock } from "../../runtime/index.js";
-import type { HealthProblem } from "./problem.js";
+import type { HealthProblem } from "../problem.js";
 
 const INTERVAL_MS = 60_000;
 /** The interval after a failure. */

@@ -1,7 +1,7 @@
 import { sh } from "../../base/shell.js";
-import type { BackupHealth, Divergence, Health, PeerHealth } from "../replicator.js";
-import { problem, problemIf } from "./catalogue.js";
-import { byCommand, type HealthProblem } from "./problem.js";
+import { problem, problemIf } from "../catalogue.js";
+import type { BackupHealth, Divergence, Health, PeerHealth } from "../health-types.js";
+import { byCommand, type HealthProblem } from "../problem.js";
 
 /** A new leader's first upload normally finishes within this time. */
 const FIRST_UPLOAD_MS = 10_000;

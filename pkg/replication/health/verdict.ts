@@ -1,6 +1,6 @@
-import type { Health } from "../replicator.js";
-import { type CheckName, inOrder, PROBLEM_KINDS } from "./catalogue.js";
-import type { HealthProblem } from "./problem.js";
+import { type CheckName, inOrder, PROBLEM_KINDS } from "../catalogue.js";
+import type { Health } from "../health-types.js";
+import type { HealthProblem } from "../problem.js";
 
 export type Verdict = Pick<Health, "state" | "reason" | "healthy" | "problems">;
 

@@ -1,6 +1,6 @@
 /** What a recovery that a node's log does not contain means for that node. Pure. */
 
-import type { HistoryConflict } from "../replicator.js";
+import type { HistoryConflict } from "../health-types.js";
 import { compareHistories, type History, historyUpTo } from "./history.js";
 import { HISTORY_RULES } from "./rules.js";
 import { lastRecoveryOf } from "./supersession.js";

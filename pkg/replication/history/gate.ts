@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock, Logger } from "../../runtime/index.js";
-import type { CoreView } from "../driver/effects.js";
+import type { CoreView } from "../core/effects.js";
+import type { HistoryConflict } from "../health-types.js";
 import type { LogStore, PeerGate, PeerPayload } from "../ports/index.js";
-import type { HistoryConflict } from "../replicator.js";
 import { decodeReport, encodeReport } from "./codec.js";
 import { committedOf, findConflict, type HistoryReport, yieldsFork } from "./conflict.js";
 import { type Fence, fenceOf, type OwnLog, replacesFence } from "./fence.js";

@@ -1,7 +1,8 @@
-import { problem } from "../health/catalogue.js";
-import { byCommand, type HealthProblem } from "../health/problem.js";
+import { problem } from "../catalogue.js";
+import type { HistoryConflict, HistoryHealth, PeerHealth } from "../health-types.js";
 import { ENCRYPTION_LEVEL, type FormatInfo, LEVEL_FLOOR } from "../ports/index.js";
-import type { HistoryConflict, HistoryHealth, Mode, PeerHealth } from "../replicator.js";
+import { byCommand, type HealthProblem } from "../problem.js";
+import type { Mode } from "../replicator.js";
 import type { History } from "./history.js";
 
 export function describeConflict({

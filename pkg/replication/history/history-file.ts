@@ -1,8 +1,8 @@
 import { crc32 } from "node:zlib";
 import { readFile, replaceFile } from "../../runtime/files.js";
 import type { FileSystem } from "../../runtime/index.js";
+import type { HistoryConflict } from "../health-types.js";
 import type { PeerPayload } from "../ports/index.js";
-import type { HistoryConflict } from "../replicator.js";
 import { PayloadFields } from "../wire/index.js";
 import { decodeFence, decodeHistory, encodeFence, encodeHistory } from "./codec.js";
 import { EMPTY_HISTORY, type History } from "./history.js";

@@ -1,7 +1,7 @@
 import { beginsHistory, isNoSpace, type NodeId, type Term } from "../../base/index.js";
 import type { Logger, Random } from "../../runtime/index.js";
+import type { HistoryConflict } from "../health-types.js";
 import type { FormatInfo } from "../ports/index.js";
-import type { HistoryConflict } from "../replicator.js";
 import type { BookmarkTimelines } from "./bookmarks.js";
 import {
   type History,

@@ -1,7 +1,7 @@
 /** Decides from two histories whether a recovery in one has superseded the other. Pure. */
 
 import { beginsHistory, toLogIndex, toTerm } from "../../base/index.js";
-import type { HistoryConflict } from "../replicator.js";
+import type { HistoryConflict } from "../health-types.js";
 import { compareHistories, type History, type Timeline } from "./history.js";
 
 export type SupersededSide = HistoryConflict["superseded"];

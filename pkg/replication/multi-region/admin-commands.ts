@@ -1,8 +1,8 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
-import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
+import type { RegionHealth } from "../health-types.js";
+import type { AdminCommand } from "../mode/mode.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
-import type { RegionHealth } from "../replicator.js";
 import type { Leadership } from "./leadership.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
 import type { OperationOutcome, Propose } from "./region-proposals.js";

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write } from "../mode/tickets.js";
 import type { RegionInfo } from "../ports/index.js";
 import type { RegionEvent } from "./notes.js";
 import type { RegionSettings } from "./operations.js";

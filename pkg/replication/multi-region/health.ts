@@ -1,7 +1,7 @@
 import type { RegionId } from "../../base/index.js";
-import { byCommand, type Diagnosis, diagnosisText, type HealthProblem } from "../health/problem.js";
 import { regionProblems } from "../health/region-problems.js";
-import type { RegionHealth } from "../replicator.js";
+import type { RegionHealth } from "../health-types.js";
+import { byCommand, type Diagnosis, diagnosisText, type HealthProblem } from "../problem.js";
 import type { RegionLag } from "./core/index.js";
 import { givenUpBy, type HistoryProblem } from "./history/describe.js";
 import type { RegionLinks } from "./links.js";

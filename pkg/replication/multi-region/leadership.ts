@@ -1,10 +1,10 @@
 import type { LogIndex, RegionId } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
+import { problem } from "../catalogue.js";
 import { ReplicationError } from "../errors.js";
-import { problem } from "../health/catalogue.js";
-import { diagnosisText, type HealthProblem } from "../health/problem.js";
 import type { RegionMetrics } from "../health/region-metrics.js";
+import type { Write } from "../mode/tickets.js";
 import type { RegionInfo } from "../ports/index.js";
+import { diagnosisText, type HealthProblem } from "../problem.js";
 import type { RegionRejoinResult } from "../region-results.js";
 import type { SetAside } from "../set-aside/index.js";
 import { WriteAdmission } from "./history/admission.js";

@@ -1,12 +1,11 @@
 import type { LogIndex, NodeId, RegionId } from "../../base/index.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../driver/mode.js";
-import { TickClock } from "../driver/peers/tick-clock.js";
-import type { Write } from "../driver/tickets.js";
+import { problemIf } from "../catalogue.js";
 import { ReplicationError } from "../errors.js";
-import { problemIf } from "../health/catalogue.js";
-import type { HealthProblem } from "../health/problem.js";
 import { RegionMetrics } from "../health/region-metrics.js";
 import { HISTORY_LEVEL } from "../history/node-history.js";
+import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../mode/mode.js";
+import type { Write } from "../mode/tickets.js";
+import { TickClock } from "../peers/tick-clock.js";
 import {
   type ContentCheck,
   FIRST_FORMAT,
@@ -15,6 +14,7 @@ import {
   type PeerMessage,
   type RegionInfo,
 } from "../ports/index.js";
+import type { HealthProblem } from "../problem.js";
 import { RaftMode, type RaftModeDeps } from "../raft/index.js";
 import { RAFT_EVENTS } from "../raft/notes.js";
 import type { ReadLevel } from "../replicator.js";

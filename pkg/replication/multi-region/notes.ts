@@ -1,4 +1,4 @@
-import { type EventTexts, error, info, recorded, warn } from "../driver/events.js";
+import { type EventTexts, error, info, recorded, warn } from "../mode/events.js";
 import type { RegionNote } from "./core/index.js";
 
 export type RegionEvent =

@@ -1,7 +1,7 @@
 import type { RegionId } from "../../base/index.js";
 import { noMetrics } from "../../runtime/index.js";
-import { VERIFY_INTERVAL_MS } from "../driver/peers/peer-deps.js";
 import { ReplicationError } from "../errors.js";
+import { VERIFY_INTERVAL_MS } from "../peers/peer-deps.js";
 import type { Transport } from "../ports/index.js";
 import { type OpenRaftDeps, recoverRaft } from "../raft/index.js";
 import { createRegionCore, type RegionCoreOptions } from "./core/index.js";

@@ -1,8 +1,8 @@
 import type { JsonValue, RegionId } from "../../base/index.js";
 import { type Clock, delay, type Random, type Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import { diagnosisText } from "../health/problem.js";
 import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.js";
+import { diagnosisText } from "../problem.js";
 import { givenUpBy } from "./history/describe.js";
 import type { HistoryReport } from "./history/report.js";
 import { GivenUpError, type RegionLinks } from "./links.js";

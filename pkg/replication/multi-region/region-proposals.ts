@@ -1,7 +1,7 @@
 import type { JsonValue, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import { PayloadPacker, toTimestamp } from "../payload.js";
 import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
 

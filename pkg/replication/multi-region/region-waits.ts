@@ -1,7 +1,7 @@
 import type { LogIndex, RegionId, RequestId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import type { Applied, Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Applied, Write, WriteResult } from "../mode/tickets.js";
 
 export interface RegionWaitsDeps {
   readonly clock: Clock;

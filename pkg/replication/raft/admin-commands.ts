@@ -1,9 +1,9 @@
 import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import { sh } from "../../base/shell.js";
 import type { Clock } from "../../runtime/index.js";
-import type { AdminCommand, AdminResult, SettleAdminCommand } from "../driver/mode.js";
-import type { CoreRequest, Refusal } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand, AdminResult, SettleAdminCommand } from "../mode/mode.js";
+import type { CoreRequest, Refusal } from "../mode/tickets.js";
 import type { MemberChange, RaftEffect, RaftInput } from "./core/effects.js";
 import { isRemote, type Membership } from "./core/membership.js";
 import { type MemberSettings, PLACE_ACTION, toPlacement } from "./membership/placement.js";

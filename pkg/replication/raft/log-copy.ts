@@ -1,8 +1,8 @@
 /** Copies the end of a running survivor's log to the stopped node on which a recovery runs. */
 
 import type { JsonValue, LogIndex, Position } from "../../base/index.js";
-import type { AdminCommand } from "../driver/mode.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand } from "../mode/mode.js";
 import { type Entry, type LogStore, NAMED_KINDS } from "../ports/index.js";
 import { PayloadFields } from "../wire/index.js";
 

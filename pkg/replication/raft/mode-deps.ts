@@ -1,6 +1,6 @@
 import type { NodeId } from "../../base/index.js";
-import type { PeerDeps, PeerSettings, PeerTiming } from "../driver/peers/peer-deps.js";
-import type { PromiseFile } from "../driver/peers/promise-file.js";
+import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.js";
+import type { PromiseFile } from "../peers/promise-file.js";
 import type { ConfigEntry } from "./core/membership.js";
 import type { RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";

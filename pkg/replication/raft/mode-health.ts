@@ -1,11 +1,12 @@
 import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.js";
 import { sh } from "../../base/shell.js";
-import { diskProblems } from "../driver/disk-conditions.js";
-import type { ModeHealth } from "../driver/mode.js";
-import { problem, problemIf } from "../health/catalogue.js";
-import { byCommand, type HealthProblem, type Remedy } from "../health/problem.js";
+import { problem, problemIf } from "../catalogue.js";
+import { diskProblems } from "../core/disk-conditions.js";
+import type { PeerHealth } from "../health-types.js";
+import type { ModeHealth } from "../mode/mode.js";
+import { byCommand, type HealthProblem, type Remedy } from "../problem.js";
 import type { ReplicaPosition } from "../progress/index.js";
-import type { PeerHealth, ReplicatorEvent } from "../replicator.js";
+import type { ReplicatorEvent } from "../replicator.js";
 import { type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import { isBootstrapLog } from "./core/turn.js";

@@ -1,12 +1,12 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
+import type { Effect } from "../core/effects.js";
 import type { Acknowledgeable } from "../core/state.js";
-import type { Effect } from "../driver/effects.js";
-import type { EventTexts } from "../driver/events.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../driver/mode.js";
-import { PeerMode } from "../driver/peers/peer-mode.js";
-import { sendEntries } from "../driver/peers/send-entries.js";
 import type { ReplicationError } from "../errors.js";
 import { READ_HERE, Router } from "../forwarding/index.js";
+import type { EventTexts } from "../mode/events.js";
+import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../mode/mode.js";
+import { PeerMode } from "../peers/peer-mode.js";
+import { sendEntries } from "../peers/send-entries.js";
 import type { PeerConnection } from "../ports/index.js";
 import { CommitTimes, lagBytes } from "../progress/index.js";
 import { RaftAdminCommands, toId } from "./admin-commands.js";

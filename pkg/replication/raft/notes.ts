@@ -1,4 +1,4 @@
-import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../driver/events.js";
+import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.js";
 import type { RaftNote } from "./core/effects.js";
 
 export const RAFT_EVENTS: EventTexts<RaftNote> = {

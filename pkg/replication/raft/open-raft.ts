@@ -1,4 +1,4 @@
-import { PromiseFile } from "../driver/peers/promise-file.js";
+import { PromiseFile } from "../peers/promise-file.js";
 import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
 import { createRaftCore, type RaftCore } from "./core/step.js";
 import type { DiscoverySettings } from "./membership/discovery.js";

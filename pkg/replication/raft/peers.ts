@@ -1,8 +1,8 @@
 import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
-import { InFlightAppends } from "../driver/peers/in-flight-appends.js";
-import { EMPTY_ACK, PendingPeerRequests } from "../driver/peers/pending-requests.js";
 import { ReplicationError } from "../errors.js";
+import { InFlightAppends } from "../peers/in-flight-appends.js";
+import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.js";
 import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
 import type { RaftMessage } from "./messages.js";
 import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wire/index.js";

@@ -10,7 +10,7 @@ import {
   type Operation,
   type UserOperation,
 } from "../../storage/index.js";
-import type { WriteResult } from "../driver/tickets.js";
+import type { WriteResult } from "../mode/tickets.js";
 import type { Entry } from "../ports/index.js";
 import { Replay } from "./replay.js";
 import { ReplayJournal } from "./replay-journal.js";

@@ -1,4 +1,4 @@
-import type { WriteResult } from "../driver/tickets.js";
+import type { WriteResult } from "../mode/tickets.js";
 import type { VersionGuard, VersionGuards } from "../ports/index.js";
 import type { Relocation, ReplayJournal } from "./replay-journal.js";
 import type { SalvagedEntry } from "./salvage-files.js";

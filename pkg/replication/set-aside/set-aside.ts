@@ -3,6 +3,7 @@ import type { LogIndex } from "../../base/index.js";
 import { type Chunks, readChunks } from "../../runtime/files.js";
 import type { Clock, FileSystem, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
+import type { SetAsideHealth } from "../health-types.js";
 import { spaceShortage } from "../ports/disk-space.js";
 import {
   type ContentRecord,
@@ -10,7 +11,6 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { SetAsideHealth } from "../replicator.js";
 import { toSnapshotFile } from "../snapshot/snapshot-file.js";
 import { writeReserved } from "../snapshot/write-reserved.js";
 import {

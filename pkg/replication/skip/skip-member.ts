@@ -1,6 +1,6 @@
 import type { JsonValue } from "../../base/index.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
-import { callAdminCommand, handleAdminCommand } from "../driver/peers/admin-rpc.js";
+import { callAdminCommand, handleAdminCommand } from "../admin/admin-rpc.js";
 import { ReplicationError } from "../errors.js";
 import { isAccepted, OutcomeFiles } from "../outcomes/outcome-files.js";
 import type { PeerConnection, PeerGate, PeerPayload, RequestHandler } from "../ports/index.js";

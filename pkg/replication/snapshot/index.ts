@@ -28,6 +28,7 @@ export {
   type TransferOutcome,
 } from "./snapshot-sender.js";
 export {
+  type IncomingSnapshot,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,

@@ -8,7 +8,6 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../ports/index.js";
-import type { IncomingSnapshot } from "../verification/replica.js";
 import { CatchUpRetention } from "./catch-up-retention.js";
 import { SNAPSHOT_LIMITS } from "./core/limits.js";
 import {
@@ -29,6 +28,13 @@ export interface SnapshotTransfersDeps
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+}
+
+/** A complete snapshot received from another node. Call `done` after installing or rejecting it. */
+export interface IncomingSnapshot {
+  readonly index: LogIndex;
+  chunks(): AsyncIterable<Uint8Array>;
+  done(used: boolean): Promise<void>;
 }
 
 /** Callbacks from snapshot transfers into the replication mode. */

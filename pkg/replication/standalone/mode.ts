@@ -1,17 +1,17 @@
 import { type NodeId, type Position, unreachable } from "../../base/index.js";
 import type { Clock, Logger } from "../../runtime/index.js";
-import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../diagnostics.js";
-import { diskProblems } from "../driver/disk-conditions.js";
-import { COMMON_EVENTS, info } from "../driver/events.js";
+import { diskProblems } from "../core/disk-conditions.js";
+import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../driver/diagnostics.js";
+import { ReplicationError } from "../errors.js";
+import { COMMON_EVENTS, info } from "../mode/events.js";
 import {
   type AdminCommand,
   Mode,
   type ModeHealth,
   type SettleAdminCommand,
   type SettleRead,
-} from "../driver/mode.js";
-import type { Write } from "../driver/tickets.js";
-import { ReplicationError } from "../errors.js";
+} from "../mode/mode.js";
+import type { Write } from "../mode/tickets.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
 import { type FormatLevelCache, InitialLevel, Upgrade } from "../upgrade/index.js";

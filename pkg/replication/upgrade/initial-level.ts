@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Clock, Logger } from "../../runtime/index.js";
-import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write } from "../mode/tickets.js";
 import {
   type ApplicationRules,
   type FormatInfo,

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import { settle } from "../../../test/support/index.js";
 import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Write } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write } from "../mode/tickets.js";
 import { decodeLevel, type FormatInfo } from "../ports/index.js";
 import { FormatLevelCache } from "./format-level-cache.js";
 import { Upgrade } from "./upgrade.js";

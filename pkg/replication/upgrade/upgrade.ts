@@ -1,8 +1,8 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
-import type { AdminCommand } from "../driver/mode.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { AdminCommand } from "../mode/mode.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import {
   type ApplicationRules,
   encodeLevel,

@@ -5,8 +5,8 @@ import { deferred, type LogIndex, NO_POSITION, type Term } from "../../base/inde
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
+import type { Core, CoreView } from "../core/effects.js";
 import { Driver, type TicketResult } from "../driver/driver.js";
-import type { Core, CoreView } from "../driver/effects.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { Entry } from "../ports/index.js";
 

@@ -21,5 +21,4 @@
 
 export { VERIFY_LIMITS } from "./core/limits.js";
 export { ReplaceableState } from "./replaceable-state.js";
-export type { IncomingSnapshot } from "./replica.js";
 export { Verification, type VerificationHost } from "./verification.js";

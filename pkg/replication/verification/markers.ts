@@ -1,7 +1,7 @@
 import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
-import type { Write, WriteResult } from "../driver/tickets.js";
 import { ReplicationError } from "../errors.js";
+import type { Write, WriteResult } from "../mode/tickets.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker } from "./core/messages.js";
 import type { MarkerRequest } from "./rounds.js";

@@ -2,6 +2,7 @@ import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
 import type { Overruling } from "../abort/overruling.js";
+import type { Divergence } from "../health-types.js";
 import {
   type ComparableContent,
   type ContentCheck,
@@ -12,8 +13,8 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
-import type { Divergence } from "../replicator.js";
 import type { KeptCopy, SetAside } from "../set-aside/index.js";
+import type { IncomingSnapshot } from "../snapshot/index.js";
 import { awaitsVersion } from "../upgrade/application-rules.js";
 import { majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
@@ -34,13 +35,6 @@ export interface Members {
    * replicas as equal.
    */
   readonly joint: boolean;
-}
-
-/** A complete snapshot received from another node. Call `done` after installing or rejecting it. */
-export interface IncomingSnapshot {
-  readonly index: LogIndex;
-  chunks(): AsyncIterable<Uint8Array>;
-  done(used: boolean): Promise<void>;
 }
 
 export interface ReplicaHost {

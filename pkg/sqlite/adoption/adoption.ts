@@ -1,11 +1,11 @@
 import { existsSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
+import { problemIf } from "../../replication/catalogue.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { problemIf } from "../../replication/health/catalogue.js";
-import type { HealthProblem } from "../../replication/health/problem.js";
 import { spaceShortage } from "../../replication/ports/disk-space.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { delay } from "../../runtime/time.js";

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../base/message-of.js";
+import { problemIf } from "../../replication/catalogue.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { problemIf } from "../../replication/health/catalogue.js";
-import type { HealthProblem } from "../../replication/health/problem.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import { hasCode } from "../../runtime/node/system-error.js";
 import { delay } from "../../runtime/time.js";
 import { invalid } from "../errors.js";

@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
+import type { FloorGate } from "../../replication/client/floor-gate.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { spaceShortage } from "../../replication/ports/disk-space.js";
-import type { FloorGate } from "../../replication/upgrade/floor-gate.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import type { SqliteMachine } from "../replica/machine.js";

@@ -1,5 +1,5 @@
 import { messageOf } from "../../base/message-of.js";
-import { isDiskRefusal } from "../../replication/driver/disk-conditions.js";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
 import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
 import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 

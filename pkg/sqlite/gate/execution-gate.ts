@@ -6,13 +6,13 @@ import {
   toLogIndex,
 } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
-import type { WriteResult } from "../../replication/driver/tickets.js";
+import type { WriteResult } from "../../replication/mode/tickets.js";
 import type {
   GatedWrite,
   GateHost,
   WriteGate,
   WriterGateDeps,
-} from "../../replication/driver/write-gate.js";
+} from "../../replication/mode/write-gate.js";
 import type { Entry } from "../../replication/ports/index.js";
 import type { Evidence } from "../../replication/verification/core/review.js";
 import type { Cancel } from "../../runtime/index.js";

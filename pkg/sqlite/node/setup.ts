@@ -1,10 +1,10 @@
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { startObstacles } from "../../replication/client/state-problems.js";
+import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
 import {
   ACTIVATE_BACKUP_ACTION,
   STATE_MODIFIED_ACTION,
-} from "../../replication/driver/log-archive.js";
-import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
+} from "../../replication/mode/log-archive.js";
 import type { Logger } from "../../runtime/index.js";
 import { type Clock, delay, type Timers } from "../../runtime/time.js";
 import { settleVersion } from "../../state-machine/versions.js";

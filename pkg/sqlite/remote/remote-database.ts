@@ -1,10 +1,10 @@
 import { once } from "../../base/once.js";
+import type { Health } from "../../replication/health-types.js";
 import {
   READ_OPTIONS,
   WAIT_OPTIONS,
   WRITE_OPTIONS,
 } from "../../replication/options/call-options.js";
-import type { Health } from "../../replication/replicator.js";
 import type { Logger } from "../../runtime/index.js";
 import {
   BaseNode,

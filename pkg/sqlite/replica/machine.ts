@@ -2,7 +2,7 @@ import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { type Deferred, deferred, NO_POSITION, type Position } from "../../base/index.js";
 import { LOAD_INSTALLED_ACTION } from "../../replication/driver/compactor.js";
-import { STATE_MODIFIED_ACTION } from "../../replication/driver/log-archive.js";
+import { STATE_MODIFIED_ACTION } from "../../replication/mode/log-archive.js";
 import {
   type AcknowledgedEntry,
   OutcomeFiles,

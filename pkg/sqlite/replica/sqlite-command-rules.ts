@@ -1,7 +1,7 @@
 /** The `CommandRules` of a replicated SQLite file. */
 
 import type { Envelope } from "../../replication/command-envelope.js";
-import type { GateHost, WriteGate, WriterGateDeps } from "../../replication/driver/write-gate.js";
+import type { GateHost, WriteGate, WriterGateDeps } from "../../replication/mode/write-gate.js";
 import { decodeCommand, loggedStatements } from "../format/command.js";
 import { ExecutionGate } from "../gate/execution-gate.js";
 import { statementsOf, verbOf } from "../sql/classify.js";

@@ -1,7 +1,7 @@
 import { type Deferred, deferred, invariant } from "../../base/index.js";
-import { notLeaderOf } from "../../replication/driver/term-fence.js";
-import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { notLeaderOf } from "../../replication/mode/term-fence.js";
+import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
 import { type Cancel, delay } from "../../runtime/index.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type { Committed } from "../api/connection.js";

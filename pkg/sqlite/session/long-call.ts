@@ -1,7 +1,7 @@
 import { onAbort } from "../../base/on-abort.js";
-import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/driver/large-entries.js";
-import { COORDINATE_ACTION } from "../../replication/driver/write-gate.js";
 import { type ErrorDetails, ReplicationError } from "../../replication/errors.js";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/mode/large-entries.js";
+import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import type { WriteReceipt } from "../api/types.js";
 import type { GateRequest, WriteClaim } from "../format/gate-protocol.js";

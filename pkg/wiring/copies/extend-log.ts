@@ -1,6 +1,6 @@
 import { type Position, toLogIndex, toTerm } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
-import { callAdminCommand } from "../../replication/driver/peers/admin-rpc.js";
+import { callAdminCommand } from "../../replication/admin/admin-rpc.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { compareHistories, type History } from "../../replication/history/index.js";
 import type { StoppedMember } from "../../replication/raft/force-recovery.js";

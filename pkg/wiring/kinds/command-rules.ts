@@ -1,7 +1,7 @@
 import { decodeEnvelope, type Envelope } from "../../replication/command-envelope.js";
-import type { WriterGateDeps } from "../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { GateHost, WriteGate } from "../../replication/index.js";
+import type { WriterGateDeps } from "../../replication/mode/write-gate.js";
 import type { EncodeRegionOperation } from "../../replication/multi-region/operations.js";
 import type { CommandToSql } from "../../replication/ports/command-sql.js";
 import type { VersionGuards } from "../../replication/ports/version-guards.js";

@@ -1,6 +1,6 @@
 import { isActiveActive } from "../../config/config.js";
 import type { Config } from "../../config/index.js";
-import type { SettingValues } from "../../replication/driver/peers/shared-settings.js";
+import type { SettingValues } from "../../replication/peers/shared-settings.js";
 
 /**
  * The settings of which only the leader's take effect, and which decide what happens to data.

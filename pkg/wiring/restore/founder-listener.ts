@@ -2,7 +2,7 @@
 
 import type { NodeId } from "../../base/index.js";
 import type { Config } from "../../config/index.js";
-import { handleAdminCommand } from "../../replication/driver/peers/admin-rpc.js";
+import { handleAdminCommand } from "../../replication/admin/admin-rpc.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { MessageType, type Transport } from "../../replication/ports/index.js";
 import type { SeedFailure } from "../../replication/raft/membership/survey.js";

@@ -4,8 +4,8 @@ import type { Config } from "../../config/index.js";
 import { isSection, isSettingName } from "../../config/load.js";
 import { readYaml } from "../../config/read-yaml.js";
 import { SETTING_NAMES, type SettingName, settingOf } from "../../config/settings.js";
-import { problem, problemIf } from "../../replication/health/catalogue.js";
-import type { HealthProblem } from "../../replication/health/problem.js";
+import { problem, problemIf } from "../../replication/catalogue.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import type { Clock } from "../../runtime/index.js";
 
 /** Health reports within this time share one read of the file. */

@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { messageOf } from "../../base/message-of.js";
 import type { Config, SettingName } from "../../config/index.js";
+import { problem } from "../../replication/catalogue.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { problem } from "../../replication/health/catalogue.js";
-import type { HealthProblem } from "../../replication/health/problem.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import type { Cancel, Logger, Timers } from "../../runtime/index.js";
 
 const POLL_MS = 1_000;

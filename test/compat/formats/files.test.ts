@@ -2,10 +2,10 @@ import { expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
 import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
 import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
-import { PromiseFile } from "../../../pkg/replication/driver/peers/promise-file.js";
 import { FailoverLog } from "../../../pkg/replication/failover-log.js";
 import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
 import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.js";
+import { PromiseFile } from "../../../pkg/replication/peers/promise-file.js";
 import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.js";
 import {
   encodeMembership,

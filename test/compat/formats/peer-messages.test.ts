@@ -1,6 +1,7 @@
 import { createHash, createHmac, subtle } from "node:crypto";
 import { expect, it } from "vitest";
 import { type NodeId, type RegionId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
+import { callAdminCommand, handleAdminCommand } from "../../../pkg/replication/admin/admin-rpc.js";
 import {
   requestMessage,
   responseMessage,
@@ -8,11 +9,6 @@ import {
   toResponse,
   type WitnessRequest,
 } from "../../../pkg/replication/arbiter/witness/messages.js";
-import {
-  callAdminCommand,
-  handleAdminCommand,
-} from "../../../pkg/replication/driver/peers/admin-rpc.js";
-import { EMPTY_ACK } from "../../../pkg/replication/driver/peers/pending-requests.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import {
   decodeForwardResponse,
@@ -37,6 +33,7 @@ import {
   toChangesFrame,
   toResponseFrame,
 } from "../../../pkg/replication/multi-region/wire/index.js";
+import { EMPTY_ACK } from "../../../pkg/replication/peers/pending-requests.js";
 import { type Entry, MessageType, type PeerMessage } from "../../../pkg/replication/ports/index.js";
 import type { RaftMessage, VoteRefusal } from "../../../pkg/replication/raft/messages.js";
 import {

@@ -7,7 +7,7 @@ import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { PROBLEM_KINDS } from "../../../pkg/replication/health/catalogue.js";
+import { PROBLEM_KINDS } from "../../../pkg/replication/catalogue.js";
 import { expectNoAlert } from "../../harness/alerts.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, ROOT, startNornicd } from "../../harness/nornicd.js";

@@ -7,7 +7,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { PowerLoss } from "../../../pkg/files/power-loss.js";
 import { databaseOf, readContent } from "../../../pkg/files/read-disk.js";
-import { FULL, isDiskRefusal } from "../../../pkg/replication/driver/disk-conditions.js";
+import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
 import { requires } from "../../harness/prerequisites.js";

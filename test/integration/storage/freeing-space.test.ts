@@ -6,7 +6,7 @@ import {
   loopbackAddresses,
   type Topology,
 } from "../../../cmd/testing/launcher/index.js";
-import { NEARLY_FULL } from "../../../pkg/replication/driver/disk-conditions.js";
+import { NEARLY_FULL } from "../../../pkg/replication/core/disk-conditions.js";
 import { freeBytes } from "../../../pkg/runtime/node/index.js";
 import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
 import { memoryVolume } from "../../harness/faults/volumes.js";

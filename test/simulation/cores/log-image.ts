@@ -1,5 +1,5 @@
 import { type LogIndex, NO_POSITION, type Position } from "../../../pkg/base/index.js";
-import type { Effect } from "../../../pkg/replication/driver/effects.js";
+import type { Effect } from "../../../pkg/replication/core/effects.js";
 import type { Entry, HardState } from "../../../pkg/replication/ports/index.js";
 import type { TermRun } from "../../../pkg/replication/progress/index.js";
 

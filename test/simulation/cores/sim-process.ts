@@ -1,8 +1,8 @@
 import type { LogIndex, NodeId, Position } from "../../../pkg/base/index.js";
+import type { CoreView, Effect, Input, Step } from "../../../pkg/replication/core/effects.js";
 import type { RecoveredLog } from "../../../pkg/replication/core/log.js";
 import type { EntriesSent, SendEntries } from "../../../pkg/replication/core/sending.js";
 import type { LogState } from "../../../pkg/replication/core/state.js";
-import type { CoreView, Effect, Input, Step } from "../../../pkg/replication/driver/effects.js";
 import type { SeededRandom } from "../../support/index.js";
 import { type LogImage, type Persist, tornOf } from "./log-image.js";
 

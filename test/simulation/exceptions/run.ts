@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
 import type { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { Health } from "../../../pkg/replication/replicator.js";
+import type { Health } from "../../../pkg/replication/health-types.js";
 import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.js";
 import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
 import type { EmbeddedMode } from "../../harness/embedded-cluster.js";

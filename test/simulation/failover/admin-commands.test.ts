@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { sendAdminCommand } from "../../../pkg/replication/admin/send.js";
+import { sendAdminCommand } from "../../../pkg/replication/client/send.js";
 import { ConfiguredNodes } from "../raft/configured-nodes.js";
 import {
   create,

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { PROBLEM_KINDS } from "../../../pkg/replication/health/catalogue.js";
+import { PROBLEM_KINDS } from "../../../pkg/replication/catalogue.js";
 import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
 import { needsAttention } from "../../../pkg/replication/health/verdict.js";
 import type { Health } from "../../../pkg/replication/index.js";

@@ -6,7 +6,7 @@
 import Database from "better-sqlite3";
 import { expect } from "vitest";
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { COORDINATE_ACTION } from "../../../pkg/replication/driver/write-gate.js";
+import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import type { SeededRandom } from "../../../pkg/simulation/index.js";
 import { contentOf } from "../../support/sqlite/workload.js";

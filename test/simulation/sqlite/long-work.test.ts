@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { COORDINATE_ACTION } from "../../../pkg/replication/driver/write-gate.js";
+import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.js";
 import type { SqlConnection } from "../../../pkg/sqlite/api/connection.js";
 import { taking } from "./sim-writer.js";
 import { SqliteCluster } from "./sqlite-cluster.js";

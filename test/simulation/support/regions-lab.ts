@@ -14,13 +14,9 @@ import type { Config } from "../../../pkg/config/index.js";
 import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
 import type { ReplicatorClient } from "../../../pkg/replication/client/replicator-client.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
+import type { Health, RegionHealth } from "../../../pkg/replication/health-types.js";
 import type { MultiRegionSettings } from "../../../pkg/replication/multi-region/index.js";
-import type {
-  Durability,
-  Health,
-  Receipt,
-  RegionHealth,
-} from "../../../pkg/replication/replicator.js";
+import type { Durability, Receipt } from "../../../pkg/replication/replicator.js";
 import {
   type LogFields,
   type Metrics,

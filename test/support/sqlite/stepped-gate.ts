@@ -1,8 +1,8 @@
 import { envelopeHead, envelopeTail } from "../../../pkg/replication/command-envelope.js";
-import type { CoreView } from "../../../pkg/replication/driver/effects.js";
-import type { WriteResult } from "../../../pkg/replication/driver/tickets.js";
-import type { GatedWrite } from "../../../pkg/replication/driver/write-gate.js";
+import type { CoreView } from "../../../pkg/replication/core/effects.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
+import type { WriteResult } from "../../../pkg/replication/mode/tickets.js";
+import type { GatedWrite } from "../../../pkg/replication/mode/write-gate.js";
 import { encodeMarker } from "../../../pkg/replication/verification/wire.js";
 import { STALE } from "../../../pkg/sqlite/format/execution.js";
 import type { GateRequest, WriteClaim } from "../../../pkg/sqlite/format/gate-protocol.js";

@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.js";
 import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.js";
+import type { HistoryConflict } from "../../../../pkg/replication/health-types.js";
 import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
 import { forcedAfter } from "../../../../pkg/replication/history/supersession.js";
 import { LogError } from "../../../../pkg/replication/ports/index.js";
 import { readRecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
-import type { HistoryConflict } from "../../../../pkg/replication/replicator.js";
 import type { FileSystem } from "../../../../pkg/runtime/index.js";
 import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
 import { decodeEntry } from "../../../../pkg/state-machine/decode-entry.js";

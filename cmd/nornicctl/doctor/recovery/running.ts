@@ -1,11 +1,11 @@
 import { formatList } from "../../../../pkg/base/index.js";
 import { sh } from "../../../../pkg/base/shell.js";
+import { needsAttention } from "../../../../pkg/replication/health/verdict.js";
 import type {
   HealthProblem,
   ProblemCode,
   RemedyCommand,
-} from "../../../../pkg/replication/health/problem.js";
-import { needsAttention } from "../../../../pkg/replication/health/verdict.js";
+} from "../../../../pkg/replication/problem.js";
 import { configuredPeers } from "../../../../pkg/wiring/survey-members.js";
 import { changesText } from "../../commands/region-recovery.js";
 import { readSides } from "../../commands/rejoin/sides.js";

@@ -1,9 +1,9 @@
 import { sh } from "../../../../pkg/base/shell.js";
 import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
+import type { HistoryConflict } from "../../../../pkg/replication/health-types.js";
 import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
 import { compareHistories, HISTORY_RULES } from "../../../../pkg/replication/history/index.js";
 import { forcedAfter } from "../../../../pkg/replication/history/supersession.js";
-import type { HistoryConflict } from "../../../../pkg/replication/replicator.js";
 import type { FileSystem } from "../../../../pkg/runtime/index.js";
 import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
 import { readSides } from "../../commands/rejoin/sides.js";

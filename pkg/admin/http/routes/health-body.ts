@@ -1,5 +1,5 @@
-import type { HealthProblem } from "../../../replication/health/problem.js";
 import type { Health } from "../../../replication/index.js";
+import type { HealthProblem } from "../../../replication/problem.js";
 
 /** The `replication` object of `/health`, with the field names of the original NornicDB. */
 export function replicationHealth(health: Health) {

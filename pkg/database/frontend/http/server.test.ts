@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
 import type { HttpServer } from "../../../admin/http/listener.js";
-import { problem } from "../../../replication/health/catalogue.js";
+import { problem } from "../../../replication/catalogue.js";
 import { silentLogger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import { parsePasswordPolicy, ReplicationError, type Service } from "../../service/index.js";

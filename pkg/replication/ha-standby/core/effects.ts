@@ -1,6 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
+import type { Effect, Input, Proposal, Step } from "../../core/effects.js";
 import type { EntriesSent, SendEntries } from "../../core/sending.js";
-import type { Effect, Input, Proposal, Step } from "../../driver/effects.js";
 import type { HardState, LeaseRecord } from "../../ports/index.js";
 import type { TermRun } from "../../progress/index.js";
 import type { HaMessage } from "../messages.js";

@@ -1,8 +1,8 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
 import { type Durability, EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
 import type { Candidate } from "../../core/takeover.js";
-import type { Diagnosis } from "../../health/problem.js";
 import type { LeaseRecord } from "../../ports/index.js";
+import type { Diagnosis } from "../../problem.js";
 import type { Progress } from "../../progress/index.js";
 import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
 

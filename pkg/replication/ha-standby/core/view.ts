@@ -1,8 +1,8 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
+import { diskPressureReason } from "../../core/disk-conditions.js";
+import type { CoreView } from "../../core/effects.js";
 import { beginTurn } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/disk-conditions.js";
-import type { CoreView } from "../../driver/effects.js";
-import { diagnosisText } from "../../health/problem.js";
+import { diagnosisText } from "../../problem.js";
 import { hasAuthority } from "./failover/authority.js";
 import { type Stage, stageOf } from "./standby/stage.js";
 import type { HaState } from "./state.js";

@@ -1,8 +1,8 @@
 import { setDiskConditions } from "../../core/applying.js";
+import { afterDiskCheck, diskFullReason } from "../../core/disk-conditions.js";
+import { isAbort, type Proposal } from "../../core/effects.js";
 import { logWrites } from "../../core/log.js";
 import { note, refuse } from "../../core/turn.js";
-import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
-import { isAbort, type Proposal } from "../../driver/effects.js";
 import { advanceCommit, releaseReadyReads } from "./commit.js";
 import type { HaEffect, HaInput } from "./effects.js";
 import { startAutomaticSwitchover } from "./failover/admin-commands.js";

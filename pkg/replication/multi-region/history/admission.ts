@@ -1,6 +1,6 @@
 import type { Clock } from "../../../runtime/index.js";
-import type { Write } from "../../driver/tickets.js";
 import { ReplicationError } from "../../errors.js";
+import type { Write } from "../../mode/tickets.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
 import { REGION_HISTORY_RULES as RULES } from "./rules.js";
 

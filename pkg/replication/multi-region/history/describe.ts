@@ -1,9 +1,9 @@
 import type { RegionId } from "../../../base/index.js";
+import { problem } from "../../catalogue.js";
 import { ReplicationError } from "../../errors.js";
-import { problem } from "../../health/catalogue.js";
-import { byCommand, type Diagnosis, type HealthProblem } from "../../health/problem.js";
+import type { RegionHealth } from "../../health-types.js";
 import type { RegionInfo } from "../../ports/index.js";
-import type { RegionHealth } from "../../replicator.js";
+import { byCommand, type Diagnosis, type HealthProblem } from "../../problem.js";
 import type { Contact } from "./gate.js";
 import { conditionOf, forkedFrom } from "./report.js";
 

@@ -1,6 +1,5 @@
 import type { RegionId } from "../../../base/index.js";
 import { sh } from "../../../base/shell.js";
-import { byCommand, type Diagnosis, type Remedy } from "../../health/problem.js";
 import {
   FORK_MARK,
   type RegionInfo,
@@ -8,6 +7,7 @@ import {
   streamOf,
   type Vector,
 } from "../../ports/index.js";
+import { byCommand, type Diagnosis, type Remedy } from "../../problem.js";
 import { includes, seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";
 import type { RegionEvent } from "../notes.js";

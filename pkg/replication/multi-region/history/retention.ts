@@ -1,6 +1,6 @@
 import type { RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import { heldBytesMax } from "../../driver/log-retention.js";
+import { heldBytesMax } from "../../mode/log-retention.js";
 import type { RegionInfo, RegionLog, Vector } from "../../ports/index.js";
 import { seqOf } from "../core/index.js";
 import { REGION_STREAM_LIMITS } from "../limits.js";

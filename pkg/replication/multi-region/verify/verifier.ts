@@ -1,9 +1,9 @@
 import type { LogIndex, RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import { ReplicationError } from "../../errors.js";
-import { diagnosisText } from "../../health/problem.js";
 import type { RegionMetrics } from "../../health/region-metrics.js";
 import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.js";
+import { diagnosisText } from "../../problem.js";
 import type {
   RegionComparison,
   RegionDifference,

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../../base/index.js";
+import { FULL } from "../../core/disk-conditions.js";
 import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
 import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.js";
-import { FULL } from "../../driver/disk-conditions.js";
 import { onTruncated } from "../../progress/index.js";
 import { bootstrapAtStart } from "./bootstrap.js";
 import { advanceCommit, applyCommitted } from "./commit.js";

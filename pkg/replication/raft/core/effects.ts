@@ -1,6 +1,6 @@
 import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
+import type { Effect, Input, Step } from "../../core/effects.js";
 import type { EntriesSent, SendEntries } from "../../core/sending.js";
-import type { Effect, Input, Step } from "../../driver/effects.js";
 import type { HardState } from "../../ports/index.js";
 import type { TermRun } from "../../progress/index.js";
 import type { RaftMessage } from "../messages.js";

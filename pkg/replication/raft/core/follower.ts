@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
+import { diskPressureReason } from "../../core/disk-conditions.js";
 import { truncateLog } from "../../core/log.js";
 import { note, send } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { Entry } from "../../ports/index.js";
 import { firstOfTerm, termAt } from "../../progress/index.js";
 import type { Append, Heartbeat, HeartbeatResponse } from "../messages.js";

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
+import { diskPressureReason } from "../../core/disk-conditions.js";
 import { takeoverDelayMs } from "../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/disk-conditions.js";
 import type { RaftInput } from "./effects.js";
 import { isActive, isLeaderGone } from "./leader-quorum.js";
 import { includes, primaryRegionOf } from "./membership.js";

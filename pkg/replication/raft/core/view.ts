@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
+import { diskPressureReason } from "../../core/disk-conditions.js";
+import type { CoreView } from "../../core/effects.js";
 import { beginTurn } from "../../core/turn.js";
-import { diskPressureReason } from "../../driver/disk-conditions.js";
-import type { CoreView } from "../../driver/effects.js";
 import { hearsQuorum, quorumSilence } from "./leader-quorum.js";
 import { holdsLease, taskLeaseTicks } from "./lease.js";
 import { findVoter, isJoint, type Member, type Membership } from "./membership.js";

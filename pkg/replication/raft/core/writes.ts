@@ -1,8 +1,8 @@
 import { setDiskConditions } from "../../core/applying.js";
+import { afterDiskCheck, diskFullReason } from "../../core/disk-conditions.js";
+import { isAbort } from "../../core/effects.js";
 import { logWrites } from "../../core/log.js";
 import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
-import { afterDiskCheck, diskFullReason } from "../../driver/disk-conditions.js";
-import { isAbort } from "../../driver/effects.js";
 import { advanceCommit } from "./commit.js";
 import type { RaftEffect, RaftInput } from "./effects.js";
 import { replicateAll } from "./leadership.js";

@@ -1,6 +1,6 @@
 import type { JsonValue, NodeId } from "../../../base/index.js";
-import type { AdminCommand } from "../../driver/mode.js";
 import type { ReplicationError } from "../../errors.js";
+import type { AdminCommand } from "../../mode/mode.js";
 import type { Membership } from "../core/membership.js";
 
 export interface AddressAnnouncerDeps {

@@ -1,6 +1,6 @@
 import { formatList, type NodeId } from "../../../base/index.js";
 import { sh } from "../../../base/shell.js";
-import type { Health } from "../../replicator.js";
+import type { Health } from "../../health-types.js";
 import { bootstrapMembership, isVoter, type Membership, placementOf } from "../core/membership.js";
 import type { BootstrapReport } from "./bootstrap-report.js";
 import { founderOf, type Seed, type SeedFailure, type SeedResponse } from "./survey.js";

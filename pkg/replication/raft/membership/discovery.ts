@@ -1,10 +1,10 @@
 import type { NodeId } from "../../../base/index.js";
 import type { Clock, Logger } from "../../../runtime/index.js";
-import type { AdminCommand, AdminResult } from "../../driver/mode.js";
-import { callAdminCommand } from "../../driver/peers/admin-rpc.js";
+import { callAdminCommand } from "../../admin/admin-rpc.js";
 import { ReplicationError } from "../../errors.js";
+import type { Health } from "../../health-types.js";
+import type { AdminCommand, AdminResult } from "../../mode/mode.js";
 import { type PeerConnection, type Transport, TransportError } from "../../ports/index.js";
-import type { Health } from "../../replicator.js";
 import { holdsNoData } from "../core/bootstrap.js";
 import { MEMBERS_MAX, type Membership } from "../core/membership.js";
 import type { RaftState } from "../core/state.js";

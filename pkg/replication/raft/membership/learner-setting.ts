@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
 import type { Logger } from "../../../runtime/index.js";
-import type { AdminCommand, SettleAdminCommand } from "../../driver/mode.js";
 import { ReplicationError } from "../../errors.js";
+import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.js";
 import { findVoter, isJoint, type Membership } from "../core/membership.js";
 
 export interface LearnerSettingDeps {

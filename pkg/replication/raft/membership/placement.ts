@@ -1,9 +1,9 @@
 /** How the leader learns a member's region, and whether its settings allow it to vote. */
 
 import type { JsonValue, NodeId } from "../../../base/index.js";
-import type { AdminCommand, SettleAdminCommand } from "../../driver/mode.js";
-import { callAdminCommand } from "../../driver/peers/admin-rpc.js";
+import { callAdminCommand } from "../../admin/admin-rpc.js";
 import { ReplicationError } from "../../errors.js";
+import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.js";
 import type { PeerConnection } from "../../ports/index.js";
 import {
   allMembers,

@@ -1,4 +1,4 @@
-import { sendCommand } from "../../driver/peers/admin-rpc.js";
+import { sendCommand } from "../../admin/admin-rpc.js";
 import { kindConflictOf, type PeerConnection } from "../../ports/index.js";
 
 /**

@@ -1,7 +1,7 @@
 import type { NodeId } from "../../../base/index.js";
-import type { AdminResult } from "../../driver/mode.js";
 import { ReplicationError } from "../../errors.js";
-import type { Health } from "../../replicator.js";
+import type { Health } from "../../health-types.js";
+import type { AdminResult } from "../../mode/mode.js";
 import {
   BOOTSTRAP_REPORT_ACTION,
   type BootstrapReport,

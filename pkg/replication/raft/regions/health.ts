@@ -1,8 +1,8 @@
 import { formatList, type JsonValue } from "../../../base/index.js";
-import type { ModeHealth } from "../../driver/mode.js";
-import { problem } from "../../health/catalogue.js";
-import { byCommand, type HealthProblem } from "../../health/problem.js";
-import type { Health, PeerHealth, RegionHealth } from "../../replicator.js";
+import { problem } from "../../catalogue.js";
+import type { Health, PeerHealth, RegionHealth } from "../../health-types.js";
+import type { ModeHealth } from "../../mode/mode.js";
+import { byCommand, type HealthProblem } from "../../problem.js";
 import { allMembers, type Membership, primaryRegionOf } from "../core/membership.js";
 import type { RaftView } from "../core/view.js";
 

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../../base/index.js";
-import type { Write } from "../../driver/tickets.js";
 import { ReplicationError } from "../../errors.js";
+import type { Write } from "../../mode/tickets.js";
 import type { LogStore } from "../../ports/index.js";
 import type { RaftState } from "../core/state.js";
 import { BlockedKeys, type KeysOf } from "./blocked-keys.js";

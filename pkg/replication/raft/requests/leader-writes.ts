@@ -1,5 +1,5 @@
 import type { LogIndex } from "../../../base/index.js";
-import type { Write } from "../../driver/tickets.js";
+import type { Write } from "../../mode/tickets.js";
 import type { LogStore } from "../../ports/index.js";
 import type { RaftState } from "../core/state.js";
 import type { KeysOf } from "./blocked-keys.js";

@@ -1,8 +1,8 @@
 import type { LogIndex, Position, Term } from "../../../base/index.js";
-import type { SettleRead } from "../../driver/mode.js";
-import type { Refusal } from "../../driver/tickets.js";
 import { ReplicationError } from "../../errors.js";
 import type { LeaderRead } from "../../forwarding/index.js";
+import type { SettleRead } from "../../mode/mode.js";
+import type { Refusal } from "../../mode/tickets.js";
 
 export interface ReadIndexesDeps {
   leads(): boolean;

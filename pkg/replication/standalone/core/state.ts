@@ -1,6 +1,6 @@
 import { invariant, type LogIndex, type Term } from "../../../base/index.js";
+import { DISK_OK, type DiskConditions } from "../../core/disk-conditions.js";
 import { assertWaiting } from "../../core/invariants.js";
-import { DISK_OK, type DiskConditions } from "../../driver/disk-conditions.js";
 import type { StandaloneInput } from "./inputs.js";
 
 /** Pending writes. The request `tickets[i]` waits for entry `first + i`. */

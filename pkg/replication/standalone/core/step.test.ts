@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { LogIndex, Term } from "../../../base/index.js";
-import type { Effect, Input as SharedInput } from "../../driver/effects.js";
+import type { Effect, Input as SharedInput } from "../../core/effects.js";
 import type { StandaloneInput } from "./inputs.js";
 import { assertStandaloneInvariants, INITIAL_STATE, type StandaloneState } from "./state.js";
 import { standaloneCore } from "./step.js";

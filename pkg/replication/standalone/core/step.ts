@@ -6,7 +6,7 @@ import {
   diskPressureReason,
   FULL,
   SPACE_AVAILABLE,
-} from "../../driver/disk-conditions.js";
+} from "../../core/disk-conditions.js";
 import {
   type Core,
   type CoreView,
@@ -15,7 +15,7 @@ import {
   isAbort,
   type Proposal,
   type Step,
-} from "../../driver/effects.js";
+} from "../../core/effects.js";
 import { type Entry, encodeLevel } from "../../ports/index.js";
 import type { StandaloneInput } from "./inputs.js";
 import {

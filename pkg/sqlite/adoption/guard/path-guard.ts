@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "../../../base/message-of.js";
-import { problemIf } from "../../../replication/health/catalogue.js";
-import type { HealthProblem } from "../../../replication/health/problem.js";
+import { problemIf } from "../../../replication/catalogue.js";
+import type { HealthProblem } from "../../../replication/problem.js";
 import type { Logger } from "../../../runtime/index.js";
 import {
   guardDeleted,

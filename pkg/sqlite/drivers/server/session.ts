@@ -1,5 +1,5 @@
 import { deferred } from "../../../base/index.js";
-import { isDiskRefusal } from "../../../replication/driver/disk-conditions.js";
+import { isDiskRefusal } from "../../../replication/core/disk-conditions.js";
 import type { ConnectionOptions, ConnectionResult } from "../../api/connection.js";
 import { fromRejection, sqliteCodeOf } from "../../errors.js";
 import { lostTransaction } from "../../format/gate-protocol.js";

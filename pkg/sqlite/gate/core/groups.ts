@@ -3,9 +3,9 @@
 import { invariant } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { decodeEnvelope } from "../../../replication/command-envelope.js";
-import type { WriteResult } from "../../../replication/driver/tickets.js";
-import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import type { WriteResult } from "../../../replication/mode/tickets.js";
+import type { GatedWrite } from "../../../replication/mode/write-gate.js";
 import { NOT_EXECUTED, STALE, withoutEffect } from "../../format/execution.js";
 import {
   lockWaitMs,

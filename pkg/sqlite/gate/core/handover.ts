@@ -1,6 +1,6 @@
 /** WG-9: a planned change of leader grants no lock, and waits for the transaction that has it. */
 
-import { HANDOVER_WAIT_MS } from "../../../replication/driver/write-gate.js";
+import { HANDOVER_WAIT_MS } from "../../../replication/mode/write-gate.js";
 import { notLeading } from "../../format/gate-protocol.js";
 import { refuseWaiter } from "./lock.js";
 import type { GateStep } from "./state.js";

@@ -9,9 +9,9 @@
  */
 
 import type { JsonValue, NodeId } from "../../../base/index.js";
-import type { CoreView } from "../../../replication/driver/effects.js";
-import type { WriteResult } from "../../../replication/driver/tickets.js";
-import type { GatedWrite } from "../../../replication/driver/write-gate.js";
+import type { CoreView } from "../../../replication/core/effects.js";
+import type { WriteResult } from "../../../replication/mode/tickets.js";
+import type { GatedWrite } from "../../../replication/mode/write-gate.js";
 import type {
   BeginRequest,
   GateRequest,

@@ -1,7 +1,7 @@
 import { invariant } from "../../../base/index.js";
-import { isFenced } from "../../../replication/driver/term-fence.js";
-import type { GatedWrite } from "../../../replication/driver/write-gate.js";
 import { ReplicationError } from "../../../replication/errors.js";
+import { isFenced } from "../../../replication/mode/term-fence.js";
+import type { GatedWrite } from "../../../replication/mode/write-gate.js";
 import { notLeading } from "../../format/gate-protocol.js";
 import { SQLITE_LIMITS } from "../../limits.js";
 import {

@@ -1,7 +1,7 @@
 import type { Activity } from "../../../hrana/open-streams.js";
 import type { HranaServer } from "../../../hrana/server.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
-import { COORDINATE_ACTION } from "../../../replication/driver/write-gate.js";
+import { COORDINATE_ACTION } from "../../../replication/mode/write-gate.js";
 import type { Clock, Random } from "../../../runtime/index.js";
 import type { Importer } from "../../../sqlite/adoption/importer.js";
 import type { GateRequest, LockStatus } from "../../../sqlite/format/gate-protocol.js";

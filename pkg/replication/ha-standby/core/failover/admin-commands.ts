@@ -1,8 +1,8 @@
 import { formatList, type NodeId, type Term } from "../../../../base/index.js";
 import { sh } from "../../../../base/shell.js";
+import { diskPressureReason } from "../../../core/disk-conditions.js";
 import { takeoverDelayMs } from "../../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
-import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { Promote } from "../../messages.js";
 import type { HaInput } from "../effects.js";

@@ -1,8 +1,8 @@
 import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.js";
 import { sh } from "../../../../base/shell.js";
-import { PROBLEM_KINDS } from "../../../health/catalogue.js";
-import { byCommand, type Diagnosis, type Remedy } from "../../../health/problem.js";
+import { PROBLEM_KINDS } from "../../../catalogue.js";
 import type { LeaseRecord } from "../../../ports/index.js";
+import { byCommand, type Diagnosis, type Remedy } from "../../../problem.js";
 import { lastPosition } from "../../../progress/index.js";
 import type { PromotionAttempt, PromotionReason } from "../state.js";
 import type { Turn } from "../turn.js";

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../../base/index.js";
+import { diskPressureReason } from "../../../core/disk-conditions.js";
 import { appendEntries } from "../../../core/log.js";
 import { note, send } from "../../../core/turn.js";
-import { diskPressureReason } from "../../../driver/disk-conditions.js";
 import type { Entry } from "../../../ports/index.js";
 import { termAt } from "../../../progress/index.js";
 import type { HaHeartbeat, WalBatch } from "../../messages.js";

@@ -1,0 +1,54 @@
+/**
+ * Requests between the applications of two members. The replication layer carries them as opaque
+ * strings, outside the log. The action `MEMBER_REQUEST` and its arguments are a peer format.
+ */
+
+import type { NodeId } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
+import type { MemberRequest } from "../mode/mode.js";
+import type { PeerMessage } from "../ports/index.js";
+import { callAdminCommand } from "./admin-rpc.js";
+
+/** The admin command with which a client asks its own node to send a request. */
+export const CALL_MEMBERS = "call members";
+/** The admin command that carries the request to a peer. */
+export const MEMBER_REQUEST = "member request";
+
+export type MemberCall = MemberRequest & {
+  /** The name of the recipient; null for every other member. */
+  readonly node: string | null;
+  readonly timeoutMs: number;
+};
+
+export type MemberFailure = {
+  readonly node: string;
+  /** `unsupported`: the member did not handle the request. `unreachable`: it may have. */
+  readonly failure: "unsupported" | "unreachable";
+  readonly reason: string;
+};
+
+export type MemberReply = { readonly node: string; readonly body: string } | MemberFailure;
+
+export interface NamedPeer {
+  readonly id: NodeId;
+  readonly name: string;
+}
+
+/** @returns one reply for each recipient that is a member. Never rejects. */
+export function callMembers(
+  { topic, body, node: recipient, timeoutMs }: MemberCall,
+  peers: readonly NamedPeer[],
+  call: (to: NodeId, message: PeerMessage, timeoutMs: number) => Promise<PeerMessage>,
+): Promise<MemberReply[]> {
+  const command = { action: MEMBER_REQUEST, args: { topic, body } };
+  const request = async ({ id, name: node }: NamedPeer): Promise<MemberReply> => {
+    const result = await callAdminCommand(node, command, (message) => call(id, message, timeoutMs));
+    if (typeof result === "string") return { node, body: result };
+    // A member without a handler for the topic responds with `CONFLICT`.
+    if (result instanceof ReplicationError && result.code !== "CONFLICT")
+      return { node, failure: "unreachable", reason: result.message };
+    const reason = `${node} does not support the request`;
+    return { node, failure: "unsupported", reason };
+  };
+  return Promise.all(peers.filter(({ name }) => (recipient ?? name) === name).map(request));
+}

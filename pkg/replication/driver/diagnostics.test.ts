@@ -1,0 +1,16 @@
+import { expect, it } from "vitest";
+import type { NodeId } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
+import { type NodeDiagnostics, toClusterDiagnostics } from "./diagnostics.js";
+
+it("reports a member without diagnostics as unreachable", () => {
+  const diagnostics = { failovers: [] } as unknown as NodeDiagnostics;
+  const silent = new ReplicationError("COMMIT_UNKNOWN", "n3 did not answer: it is away");
+  const reported = toClusterDiagnostics("n1" as NodeId, diagnostics, [
+    { node: "n3" as NodeId, response: silent },
+  ]);
+  expect(reported).toEqual({
+    n1: diagnostics,
+    n3: { silent: silent.message },
+  });
+});

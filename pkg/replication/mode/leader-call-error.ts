@@ -1,0 +1,30 @@
+import { messageOf } from "../../base/message-of.js";
+import { ReplicationError } from "../errors.js";
+import { TransportError } from "../ports/index.js";
+
+const RETRY_AFTER_MS = 1_000;
+
+/**
+ * Maps a failed call to the leader to an error: the outcome is unknown unless the request was never
+ * sent.
+ * @param name - the node's display name
+ */
+export function toLeaderCallError(name: string, error: unknown): ReplicationError {
+  const reason = messageOf(error);
+  if (!(error instanceof TransportError && error.isUnsent))
+    return new ReplicationError("COMMIT_UNKNOWN", `${name} did not answer: ${reason}`);
+  return new ReplicationError(
+    "NO_LEADER",
+    `${name}, the last known leader, is unreachable: ${reason}`,
+    {
+      retryAfterMs: RETRY_AFTER_MS,
+    },
+  );
+}
+
+export function noLeaderToDescribe(): ReplicationError {
+  return new ReplicationError("NO_LEADER", "no leader is known", {
+    retryAfterMs: RETRY_AFTER_MS,
+    hint: "health().peers lists the members that this node knows",
+  });
+}

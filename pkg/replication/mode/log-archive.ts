@@ -1,0 +1,51 @@
+import type { Position } from "../../base/index.js";
+import type { CoreView } from "../core/effects.js";
+import { ReplicationError } from "../errors.js";
+import type { BackupHealth } from "../health-types.js";
+import type { LogHold } from "./log-retention.js";
+
+/** What a node provides to its continuous backup, besides the log and the state machine. */
+export interface ArchiveHost {
+  view(): CoreView;
+  applied(): Position;
+  /** Whether every write that the node has accepted is applied or refused. */
+  isDrained(): boolean;
+}
+
+/** The admin action that reports a change of the state without a log entry. */
+export const STATE_MODIFIED_ACTION = "state modified";
+
+/** The admin action that makes the entries of a program's setup count as acknowledged writes. */
+export const ACTIVATE_BACKUP_ACTION = "activate backup";
+
+/** Undefined if the node may acknowledge writes. */
+export function refusalOf(archive: LogArchive | undefined): ReplicationError | undefined {
+  const refusal = archive?.writeRefusal();
+  if (refusal === undefined) return undefined;
+  const hint = "the write was not applied; send it to the instance that owns the backup";
+  return new ReplicationError("NO_LEADER", refusal, { hint });
+}
+
+/** The continuous backup of a node. Only the first write after a handover waits for it. */
+export interface LogArchive {
+  /** Resolves when `writeRefusal` is known. */
+  start(): Promise<void>;
+  /** Why the node must not acknowledge writes; undefined if it may. */
+  writeRefusal(): string | undefined;
+  /** Whether writes must wait for `activate`. */
+  readonly holdsWrites: boolean;
+  /** Calls `resume`, in the order of the calls, once the node accepts or refuses writes. */
+  activate(resume: () => void): void;
+  /** Requests a snapshot, because replaying the log no longer reproduces the state. */
+  stateModified(): void;
+  /** Called when the node has gained or lost leadership. */
+  leadershipChanged(view: CoreView): void;
+  /** The entries that may not be archived yet, for a compaction up to `target`. */
+  logHold(target: number): LogHold;
+  health(): BackupHealth;
+  /**
+   * Archives the remaining entries, for at most `timeoutMs`.
+   * @throws ReplicationError `STORAGE_FAILED` if the node's replacement would lack some
+   */
+  stop(timeoutMs: number): Promise<void>;
+}

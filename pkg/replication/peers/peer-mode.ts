@@ -1,0 +1,914 @@
+import { join } from "node:path";
+import {
+  InvariantViolation,
+  type JsonValue,
+  type LogIndex,
+  type NodeId,
+  type Position,
+} from "../../base/index.js";
+import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { type Cancel, delay, noMetrics } from "../../runtime/index.js";
+import {
+  callAdminCommand,
+  callLeaderCommand,
+  handleAdminCommand,
+  toReplicationError,
+} from "../admin/admin-rpc.js";
+import {
+  CALL_MEMBERS,
+  callMembers,
+  MEMBER_REQUEST,
+  type MemberCall,
+} from "../admin/member-requests.js";
+import { problemIf } from "../catalogue.js";
+import type { LogState } from "../core/state.js";
+import type { Candidate } from "../core/takeover.js";
+import {
+  CLUSTER_DIAGNOSTICS_ACTION,
+  DIAGNOSTICS_ACTION,
+  FILE_PROBLEMS_TOPIC,
+  type NodeDiagnostics,
+  toClusterDiagnostics,
+} from "../driver/diagnostics.js";
+import { GRANT_MS } from "../driver/read-lease.js";
+import { ReplicationError } from "../errors.js";
+import { FailoverLog } from "../failover-log.js";
+import type { Router, RouterDeps } from "../forwarding/index.js";
+import { handshakeRehearsal } from "../health/handshake-rehearsal.js";
+import { type Rehearsal, Rehearsals } from "../health/rehearsals.js";
+import { withProblems } from "../health/verdict.js";
+import type { Divergence } from "../health-types.js";
+import { LOG_HISTORY_ACTION } from "../history/index.js";
+import { noLeaderToDescribe } from "../mode/leader-call-error.js";
+import type { LogHold } from "../mode/log-retention.js";
+import {
+  type AbortHost,
+  type AdminCommand,
+  type AdminResult,
+  type AdminTask,
+  type AdminTimeout,
+  Mode,
+  type ModeHealth,
+  type ModeHost,
+  type SettleAdminCommand,
+  type SettleRead,
+} from "../mode/mode.js";
+import type { CoreRequest, Refusal, Write } from "../mode/tickets.js";
+import { COORDINATE_ACTION, HANDOVER_WAIT_MS } from "../mode/write-gate.js";
+import {
+  type ContentCheck,
+  type Entry,
+  MessageType,
+  type PeerConnection,
+  type PeerMessage,
+} from "../ports/index.js";
+import type { HealthProblem } from "../problem.js";
+import { CatchUp, type ReplicaPosition } from "../progress/index.js";
+import type { ReadLevel } from "../replicator.js";
+import { SalvageCommands } from "../salvage/salvage-commands.js";
+import { SALVAGE_DIRECTORY, SalvageFiles } from "../salvage/salvage-files.js";
+import type { SnapshotTransfers, SnapshotTransfersHost } from "../snapshot/index.js";
+import {
+  FORMAT_QUERY,
+  type Founding,
+  InitialLevel,
+  isNewLog,
+  type LinkedClusters,
+  reportedFormat,
+  Upgrade,
+} from "../upgrade/index.js";
+import { VERIFY_LIMITS, Verification, type VerificationHost } from "../verification/index.js";
+import { AdminRouter } from "./admin-router.js";
+import { ApplyDelay } from "./apply-delay.js";
+import { LeaderCommands } from "./leader-commands.js";
+import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
+import type { PromiseFile } from "./promise-file.js";
+import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
+import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
+import { StalenessBound } from "./staleness-bound.js";
+import { TickClock } from "./tick-clock.js";
+
+/** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
+const SLOW_TICK_MS = 100;
+/** The admin action that collects the addresses at which the members serve clients. */
+const FRONT_ENDS = "front ends";
+const FRONT_ENDS_TIMEOUT_MS = 1_000;
+/** How long the first write of a new deployment waits for a silent member or region. */
+const FIRST_WRITE_WAIT_MS = 2_000;
+/** The apply delay at which a leader that has not begun to serve hands over. */
+const TAKEOVER_DELAY_MS_MAX = 1_000;
+/** How long diagnostics wait for the results of a new rehearsal. */
+const REHEARSAL_WAIT_MS = 500;
+/** These admin commands read or replace all data. */
+const LONG_COMMANDS: ReadonlySet<string> = new Set([
+  "verify",
+  "reseed",
+  "keep replica",
+  "verify regions",
+  "repair region",
+  "rejoin region",
+]);
+/** The admin commands that make this leader hand over. */
+const HANDOVERS: ReadonlySet<string> = new Set([
+  "transfer leadership",
+  "step down",
+  "switch over",
+  "promote region",
+]);
+
+export interface PeerModeDeps extends PeerDeps {
+  readonly own: { readonly id: NodeId };
+  readonly timing: PeerTiming;
+  readonly promises: PromiseFile;
+}
+
+export type HandoverCause = "slow_disk" | "apply_delay";
+
+type PeerState = LogState & {
+  readonly lead: {
+    readonly readyIndex: LogIndex;
+    readonly transfer?: object | null;
+    readonly peers: ReadonlyMap<NodeId, Candidate>;
+  } | null;
+};
+type TickInput =
+  | { readonly kind: "tick" }
+  | { readonly kind: "stalled"; readonly missedTicks: number };
+
+/**
+ * Base class of the replication modes that have peers. It sends timer ticks to the core, and
+ * provides peer calls, admin commands, replica verification, format upgrades and diagnostics.
+ */
+export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State, I, E> {
+  readonly #deps: PeerModeDeps;
+  readonly #ticks: TickClock;
+  readonly #slowLeader: SlowLeader;
+  readonly #applyDelay: ApplyDelay;
+  readonly #staleness: StalenessBound | undefined;
+  readonly #rehearsals: Rehearsals;
+  readonly #salvage: SalvageCommands;
+  readonly #leaderCommands: LeaderCommands;
+  readonly #catchUp = new CatchUp();
+  /** The problems of this node's secret and configuration files, as its client last gave them. */
+  #fileProblems: readonly HealthProblem[] = [];
+  /** The addresses at which this node serves clients, as its application last gave them. */
+  #frontEnds: AdminCommand["args"] = {};
+  /** Set while this node has no connection of its own to the leader. */
+  #cutOff: { readonly leader: NodeId; readonly sinceMs: number } | undefined;
+  #slowMs: number;
+  #ticking: Cancel | undefined;
+  #closing: Promise<void> | undefined;
+
+  protected readonly failovers: FailoverLog;
+  protected readonly salvageFiles: SalvageFiles;
+  protected readonly verification: Verification;
+  protected readonly upgrade: Upgrade;
+  protected readonly initialLevel: InitialLevel;
+  protected readonly sharedSettings: SharedSettings;
+  protected readonly admin: AdminRouter;
+  protected abstract readonly router: Router;
+  /** The admin action that transfers leadership. */
+  protected abstract readonly transferAction: string;
+  /** The most entries that routine compaction keeps for a member that lacks them. */
+  protected abstract readonly retainedEntriesMax: number;
+  /** Undefined while the node is starting. */
+  protected abstract snapshots: SnapshotTransfers | undefined;
+
+  protected constructor(deps: PeerModeDeps) {
+    super();
+    const { clock, timing, settings } = deps;
+    this.#deps = deps;
+    this.#ticks = new TickClock({ clock, ...timing });
+    this.#slowMs = clock.monotonicMs();
+    this.#applyDelay = new ApplyDelay(deps.stateMachine);
+    this.#staleness = this.#openStalenessBound();
+    this.#rehearsals = this.#openRehearsals();
+    this.failovers = FailoverLog.open(deps);
+    const salvageDirectory = join(deps.directory, SALVAGE_DIRECTORY);
+    this.salvageFiles = new SalvageFiles({ ...deps, directory: salvageDirectory });
+    this.#salvage = new SalvageCommands({
+      files: this.salvageFiles,
+      rules: deps.salvageRules ?? {},
+      primary: () => this.leader(),
+      offer: (writes) => this.router.offer(writes),
+    });
+    this.admin = new AdminRouter({
+      self: deps.own.id,
+      leader: () => this.leader(),
+      otherMembers: () => this.otherMembers(),
+      nameOf: (id) => this.nameOf(id),
+      call: (to, message, action) => this.call(to, message, this.commandTimeoutMs(action)),
+      taskOf: (command) => this.taskOf(command),
+      submit: (command, settle) => this.#submit(command, settle),
+    });
+    this.#leaderCommands = this.#openLeaderCommands();
+    this.#slowLeader = new SlowLeader({
+      clock,
+      logger: deps.logger,
+      successors: () => (this.host.view().isLeader ? this.successors("slow_disk") : []),
+      nameOf: (id) => this.nameOf(id),
+      requestReport: (from) => this.admin.at(from, { action: SYNC_LATENCY_ACTION, args: {} }),
+      handOver: (to) =>
+        this.admin.at(deps.own.id, {
+          action: this.transferAction,
+          args: { target: this.nameOf(to) },
+        }),
+    });
+    const verificationDeps = {
+      ...deps,
+      directory: join(deps.directory, "verification"),
+      metrics: deps.metrics ?? noMetrics,
+      intervalMs: settings.verifyIntervalMs ?? VERIFY_INTERVAL_MS,
+      sampleRatio: settings.verifySampleRatio,
+    };
+    this.verification = new Verification(verificationDeps, this.#verificationHost());
+    this.sharedSettings = this.#openSharedSettings();
+    this.initialLevel = new InitialLevel({
+      ...this.founding(),
+      clock,
+      logger: deps.logger,
+      waitMs: Math.min(FIRST_WRITE_WAIT_MS, timing.retryMs / 4),
+      format: () => deps.level?.current,
+      raise: (...entry) => this.upgrade.raise(...entry),
+    });
+    this.upgrade = new Upgrade({
+      initial: this.initialLevel,
+      self: deps.nodeId,
+      level: deps.level,
+      others: (command) => this.admin.atOthers(command),
+      neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
+      append: (write) => this.append([write]),
+    });
+  }
+
+  #openLeaderCommands(): LeaderCommands {
+    const { clock, own, timing } = this.#deps;
+    return new LeaderCommands({
+      clock,
+      self: own.id,
+      leaderWaitMs: timing.leaderWaitMs,
+      leader: () => this.leader(),
+      nameOf: (id) => this.nameOf(id),
+      probe: (node) => this.admin.probe(node),
+      attempt: (command, settle) => this.#attempt(command, settle),
+    });
+  }
+
+  #openStalenessBound(): StalenessBound | undefined {
+    const { clock, stalenessMsMax } = this.#deps;
+    if (!stalenessMsMax) return undefined;
+    return new StalenessBound({
+      clock,
+      boundMs: stalenessMsMax,
+      applied: () => this.host.applied().index,
+      confirm: (settle) => this.router.reads.begin("LEADER", undefined, settle),
+    });
+  }
+
+  #openRehearsals(): Rehearsals {
+    const { clock, transport } = this.#deps;
+    return new Rehearsals({
+      clock,
+      list: () => this.rehearsals(),
+      reloads: () => transport.reloads ?? 0,
+      ownProblems: () => this.host.health().problems,
+      leaderProblems: async () => {
+        const leader = this.leader();
+        if (leader === null) return undefined;
+        const report = await this.admin.at(leader, { action: "describe", args: {} });
+        return report instanceof ReplicationError ? undefined : Object(report).problems;
+      },
+    });
+  }
+
+  protected rehearsals(): readonly Rehearsal[] {
+    const { transport, rehearsals = [] } = this.#deps;
+    return this.protocolHealth()
+      .peers.map(({ id, address }) => handshakeRehearsal(transport, "member", id, [address]))
+      .concat(rehearsals);
+  }
+
+  #openSharedSettings(): SharedSettings {
+    const { sharedSettings = {}, own, logger } = this.#deps;
+    return new SharedSettings({
+      own: sharedSettings,
+      self: own.id,
+      logger,
+      term: () => this.host.state().hard.term,
+      leader: () => this.leader(),
+      otherMembers: () => this.otherMembers(),
+      nameOf: (id) => this.nameOf(id),
+      request: (to, command) => this.admin.at(to, command),
+    });
+  }
+
+  /** The leader known to this node. */
+  protected abstract leader(): NodeId | null;
+  protected abstract connection(id: NodeId): PeerConnection | undefined;
+  /** Whether this node lacks the connection on which it would forward writes to a live leader. */
+  protected abstract cannotDial(leader: NodeId): boolean;
+  protected abstract otherMembers(): readonly NodeId[];
+  /** The members to which this leader may hand over on its own initiative. */
+  protected abstract successors(cause: HandoverCause): readonly NodeId[];
+  /** The name by which operators know a member. */
+  protected abstract nameOf(id: NodeId): NodeId;
+  /** @throws ReplicationError if the argument `field` of an admin command names no node */
+  protected abstract nodeOf(value: JsonValue | undefined, field: string): NodeId;
+  /** Whether `routeCommand` passes the action to the leader. */
+  protected abstract runsOnLeader(action: string): boolean;
+  /** Passes an operator's command to the node that must run it. */
+  protected abstract routeCommand(command: AdminCommand, settle: SettleAdminCommand): void;
+  /** @throws ReplicationError if the command is not a valid request to the core */
+  protected abstract submitCommand(command: AdminCommand, settle: SettleAdminCommand): void;
+  /**
+   * Returns the voters and learners that replica verification compares. Only voters count toward a
+   * majority.
+   */
+  protected abstract verifiedMembers(): ReturnType<VerificationHost["members"]>;
+  protected abstract protocolHealth(): ModeHealth;
+  protected abstract position(): ReplicaPosition;
+  /** Propagates the core's new state to the mode's other components after a step. */
+  protected abstract onStateChange(): void;
+  protected abstract onTick(nowMs: number): void;
+  protected abstract onSlowTick(nowMs: number): void;
+  /** Closes the components that use the transport. */
+  protected abstract closeComponents(): Promise<void>;
+
+  protected input(input?: I): void {
+    if (this.#closing !== undefined) return;
+    this.#advanceTime();
+    if (input !== undefined) this.host.input(input);
+    this.#observe();
+    this.onStateChange();
+  }
+
+  #observe(): void {
+    this.#catchUp.observe(this.position(), this.#deps.clock.monotonicMs());
+  }
+
+  protected withApplyDelay<Response extends object>(response: Response): Response {
+    const applyDelayMs = this.#applyDelay.ms;
+    return applyDelayMs === 0 ? response : { ...response, applyDelayMs };
+  }
+
+  /**
+   * DR-24: updates the apply delay, and hands over if it keeps a new leader from serving. Elections
+   * compare only logs, and an application can block just after it was chosen.
+   */
+  #checkApplyDelay(nowMs: number): void {
+    const { position } = this.#catchUp;
+    if (position !== undefined) this.#applyDelay.update(position, nowMs);
+    if (this.#applyDelay.ms < TAKEOVER_DELAY_MS_MAX) return;
+    const { lead, answered } = this.host.state();
+    if (lead === null || answered >= lead.readyIndex) return;
+    if (this.successorDelaysMs().includes(0)) this.stepDown();
+  }
+
+  /** The apply delays of the possible successors that are in contact with this leader. */
+  protected successorDelaysMs(): readonly number[] {
+    const { lead, now } = this.host.state();
+    const { timing, settings } = this.#deps;
+    return this.successors("apply_delay").flatMap((id) => {
+      const peer = lead?.peers.get(id);
+      if (peer === undefined || peer.stopping) return [];
+      const isSilent = (now - peer.lastContactAt) * timing.tickMs > 2 * settings.heartbeatMs;
+      return isSilent ? [] : (peer.applyDelayMs ?? []);
+    });
+  }
+
+  override health(): ModeHealth {
+    const { transport, log } = this.#deps;
+    const health = { ...this.protocolHealth(), catchingUp: this.#catchingUp() };
+    // TR-55: a stranger that dials a member with data says nothing about that member's health.
+    const conflicts = (transport.kindConflicts?.() ?? []).filter(
+      ({ address }) => address !== null || log.last.index === 0,
+    );
+    const connections = this.otherMembers().map((id) => this.connection(id));
+    const peers = health.peers.map((peer) => {
+      if (conflicts.some(({ address }) => address === peer.address))
+        return { ...peer, healthy: false, state: "wrong_kind" };
+      const refusal = connections.find((one) => one?.address === peer.address)?.refusal;
+      return refusal === undefined ? peer : { ...peer, refusal };
+    });
+    const rehearsed = this.#rehearsals.problems();
+    if (rehearsed.length > 0 && health.faultTolerance !== undefined)
+      health.faultTolerance = { now: "possibly no loss of a node", ...health.faultTolerance };
+    const problems = [
+      ...health.problems,
+      ...this.#salvage.problems(),
+      ...rehearsed,
+      ...problemIf("wrong_kind", this.leader() === null && conflicts[0]?.reason),
+      ...this.sharedSettings.backupProblems(),
+      ...problemIf("settings_differ", this.settingsWarning()),
+    ];
+    return { ...health, peers, problems };
+  }
+
+  protected settingsWarning(): string | undefined {
+    return this.sharedSettings.difference;
+  }
+
+  /** RB-15: why this node's state is not recent enough to serve clients; null when it is. */
+  #catchingUp(): string | null {
+    this.#observe();
+    const reason = this.#catchUp.reason(this.#deps.clock.monotonicMs());
+    return (
+      reason ??
+      this.#forwardingFailure() ??
+      this.verification.quarantine()?.message ??
+      this.#staleness?.cause() ??
+      null
+    );
+  }
+
+  #checkForwarding(nowMs: number): void {
+    const leader = this.leader();
+    if (leader === null || leader === this.#deps.own.id || !this.cannotDial(leader))
+      this.#cutOff = undefined;
+    else if (this.#cutOff?.leader !== leader) this.#cutOff = { leader, sinceMs: nowMs };
+  }
+
+  /** RB-15: heartbeats arrive on the leader's connection, but writes are forwarded on this node's. */
+  #forwardingFailure(): string | null {
+    const nowMs = this.#deps.clock.monotonicMs();
+    this.#checkForwarding(nowMs);
+    if (this.#cutOff === undefined) return null;
+    const { leader, sinceMs } = this.#cutOff;
+    if (nowMs - sinceMs < this.#deps.timing.callTimeoutMs) return null;
+    return `cannot connect to the leader ${this.nameOf(leader)} at ${this.connection(leader)?.address}, so writes cannot be forwarded; check that address and the firewall`;
+  }
+
+  /** Whether the entry was committed before this node came into contact with its leader. */
+  protected isReplayed(index: LogIndex): boolean {
+    return index <= (this.#catchUp.target ?? 0);
+  }
+
+  /** Proposes writes to the local core. */
+  protected append(writes: readonly Write[]): void {
+    if (this.#closing !== undefined) return;
+    this.#advanceTime();
+    this.admit(writes);
+    this.onStateChange();
+  }
+
+  /** Passes writes to the node. A subclass may hold them back. */
+  protected admit(writes: readonly Write[]): void {
+    this.initialLevel.pass(writes, (admitted) => this.host.append(admitted));
+  }
+
+  /** Called during construction, before the fields of a subclass exist. */
+  protected founding(): Founding {
+    return {
+      term: () => {
+        const { lead, hard } = this.host.state();
+        return lead !== null && hard.commit >= lead.readyIndex ? hard.term : null;
+      },
+      isNew: () => isNewLog(this.#deps.log),
+      isCaughtUp: () => this.host.applied().index >= (this.host.state().lead?.readyIndex ?? 0),
+      sources: () =>
+        this.otherMembers().map((name) => ({
+          name,
+          query: async () => reportedFormat(await this.admin.at(name, FORMAT_QUERY)),
+        })),
+    };
+  }
+
+  override isLevelUndecided(): boolean {
+    if (this.initialLevel.isUndecided || this.initialLevel.isChoosing) return true;
+    // The chosen level may be logged but not yet applied.
+    const { level, log } = this.#deps;
+    return (
+      level?.current?.level !== level?.current?.newest && isNewLog(log, this.host.applied().index)
+    );
+  }
+
+  /** The dependencies of the router that are the same in every mode. */
+  protected routing(): Omit<RouterDeps, "leader" | "noLeader" | "append" | "confirm" | "replicas"> {
+    const { clock, own, timing } = this.#deps;
+    return {
+      clock,
+      self: own.id,
+      leaderWaitMs: timing.leaderWaitMs,
+      retryMs: timing.retryMs,
+      graceMs: () => this.host.graceMs(),
+      position: () => this.host.applied(),
+      nameOf: (id) => this.nameOf(id),
+      quarantine: () => this.verification.quarantine(),
+      call: (to, message, timeoutMs) => this.call(to, message, timeoutMs),
+      sendCommand: (node, command) => this.admin.at(node, command),
+    };
+  }
+
+  override read(level: ReadLevel, key: string | undefined, settle: SettleRead): void {
+    const isLocal = level === "ONE" || level === "LOCAL_ONE";
+    const refusal = isLocal ? this.#staleness?.refusal() : undefined;
+    if (refusal === undefined) this.router.reads.begin(level, key, settle);
+    else settle(refusal);
+  }
+
+  override isLocallyReadable(): boolean {
+    return this.#staleness?.holds(GRANT_MS) ?? true;
+  }
+
+  override propose(writes: readonly Write[]): void {
+    this.router.submit(writes);
+  }
+
+  override expire(calls: ReadonlySet<number>): void {
+    this.router.expire(calls);
+  }
+
+  /**
+   * FC-060: sends the core the elapsed ticks, or reports an event loop stall. Runs before every
+   * other input, so that the core never relies on an expired lease.
+   */
+  #advanceTime(): void {
+    let ticks = this.#ticks.advance();
+    const host: ModeHost<State, I | TickInput> = this.host;
+    if (ticks === "stalled") {
+      host.input({ kind: "stalled", missedTicks: this.#ticks.missedTicks });
+      ticks = host.state().lead === null ? this.#ticks.ticksAfterStall : 0;
+    }
+    for (let tick = 0; tick < ticks; tick += 1) host.input({ kind: "tick" });
+  }
+
+  protected sinceTickMs(): number {
+    return this.#ticks.sinceTickMs();
+  }
+
+  /** Submits a read or an admin request to the core under a new ticket. */
+  protected submitRequest<T>(
+    request: CoreRequest<I>,
+    callback: (result: T | Refusal) => void,
+  ): void {
+    this.input({ ...STABLE_SHAPE, ...request, ticket: this.host.tickets.issue(callback) } as I);
+  }
+
+  /** Starts the tick timer and the background work that involves peers. */
+  protected begin(): void {
+    this.verification.start();
+    this.#ticks.restart();
+    this.onStateChange();
+    this.snapshots?.start();
+    this.failovers.recordStart(this.host.state().hard.term);
+    this.#scheduleTick();
+  }
+
+  #scheduleTick(): void {
+    const { timers, timing, clock } = this.#deps;
+    this.#ticking = timers.after(timing.tickMs, () => {
+      this.input();
+      const nowMs = clock.monotonicMs();
+      this.initialLevel.advance();
+      this.onTick(nowMs);
+      this.#leaderCommands.tick();
+      this.#staleness?.tick(nowMs);
+      if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
+        this.#slowMs = nowMs;
+        this.snapshots?.tick();
+        this.onSlowTick(nowMs);
+        this.#deps.promises.update();
+        this.#checkForwarding(nowMs);
+        this.verification.tick();
+        this.sharedSettings.tick(nowMs);
+        this.#rehearsals.tick(nowMs);
+        this.#slowLeader.tick(nowMs);
+        this.#checkApplyDelay(nowMs);
+        this.upgrade.tick(this.host.view().isLeader, nowMs);
+      }
+      if (this.#closing === undefined) this.#scheduleTick();
+    });
+  }
+
+  protected call(to: NodeId, message: PeerMessage, timeoutMs: number): Promise<PeerMessage> {
+    const connection = this.connection(to);
+    if (connection === undefined) {
+      return Promise.reject(new ReplicationError("NO_LEADER", `the address of ${to} is not known`));
+    }
+    const extendsOnProgress = message.type === MessageType.forward;
+    return connection.call(message, { timeoutMs, priority: "normal", extendsOnProgress });
+  }
+
+  override coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {
+    const leader = this.leader();
+    if (leader === null || leader === this.#deps.own.id) return undefined;
+    return callLeaderCommand(leader, { action: COORDINATE_ACTION, args: { request } }, (message) =>
+      this.call(leader, { ...message, type: MessageType.coordinate }, timeoutMs),
+    );
+  }
+
+  override isConnected(node: NodeId): boolean {
+    return this.connection(node)?.isConnected() === true;
+  }
+
+  /** A planned change of leader first lets the write gate's open transaction finish. */
+  #submit(command: AdminCommand, settle: SettleAdminCommand): void {
+    const handOver = async (): Promise<void> => {
+      const result = new Promise<AdminResult>((resolve) => this.submitCommand(command, resolve));
+      settle(await result.catch(toRefusal));
+      // The promotion of a region responds before its transfer has ended.
+      await this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
+    };
+    const isHandover = HANDOVERS.has(command.action) && this.host.view().isLeader;
+    if (!isHandover || !this.host.beforeHandover(handOver)) this.submitCommand(command, settle);
+  }
+
+  /** Handles the peer requests that bypass the core. */
+  protected async handleRequest(from: NodeId, message: PeerMessage): Promise<PeerMessage> {
+    const { type } = message;
+    if (type === MessageType.installSnapshot && this.snapshots !== undefined)
+      return this.snapshots.handle(from, message);
+    if (type === MessageType.forward) return this.router.remote.take(from, message);
+    if (type === MessageType.verify) return this.verification.handle(message);
+    if (type === MessageType.order) return this.admin.handle(message);
+    if (type === MessageType.coordinate)
+      return handleAdminCommand(message, ({ args }) =>
+        this.host.coordinate(args.request ?? null, from),
+      );
+    const { mode } = this.host.health();
+    throw new ReplicationError("INVALID", `mode ${mode} does not support message type ${type}`);
+  }
+
+  override administer(
+    command: AdminCommand,
+    settle: SettleAdminCommand,
+    timeout: AdminTimeout,
+  ): void {
+    if (this.#waitsForLeader(command)) this.#leaderCommands.submit(command, timeout, settle);
+    else this.#attempt(command, settle);
+  }
+
+  /** Health reports and polls must not be delayed. The argument `wait` overrides the default. */
+  #waitsForLeader(command: AdminCommand): boolean {
+    const { action, args } = command;
+    if (typeof args.wait === "boolean") return args.wait;
+    if (action === "finish upgrade" || action === "replay salvage") return true;
+    if (action === "describe" || this.#clientTaskOf(command) !== undefined) return false;
+    return this.runsOnLeader(action);
+  }
+
+  #attempt(command: AdminCommand, settle: SettleAdminCommand): void {
+    const task = this.#clientTaskOf(command);
+    if (task === undefined) this.routeCommand(command, settle);
+    else task().then(settle, (error) => settle(toReplicationError(error)));
+  }
+
+  /** The commands that run on the node whose client sent them, whichever node leads. */
+  #clientTaskOf(command: AdminCommand): AdminTask | undefined {
+    const { action, args } = command;
+    if (action === "failovers") return this.taskOf(command);
+    const salvage = this.#salvage.work(action, args);
+    if (salvage !== undefined) return salvage;
+    if (action === FRONT_ENDS) return () => this.#collectFrontEnds(args);
+    if (action === CLUSTER_DIAGNOSTICS_ACTION) return () => this.#collectDiagnostics();
+    if (action === CALL_MEMBERS) {
+      const peers = this.otherMembers().map((id) => ({ id, name: this.nameOf(id) }));
+      return () => callMembers(args as MemberCall, peers, (...call) => this.call(...call));
+    }
+    const leader = this.leader();
+    const isRemote = leader !== null && leader !== this.#deps.own.id;
+    const toLeader = isRemote ? (sent: AdminCommand) => this.#callOrThrow(leader, sent) : undefined;
+    return this.upgrade.begin(action, toLeader, args);
+  }
+
+  /** @returns undefined for a command that the core handles, or an unknown one */
+  protected taskOf({ action, args }: AdminCommand): AdminTask | undefined {
+    const { host, verification, upgrade } = this;
+    const node = (): NodeId => this.nodeOf(args.node_id, "node_id");
+    switch (action) {
+      case "verify":
+        if (args.overruled === true) return () => verification.sendStateTo(node());
+        return () => verification.verify();
+      case "keep replica":
+        return () => verification.keep(node(), args.successor === true);
+      case "reseed":
+        return () => verification.reseed(node());
+      case "describe":
+        return async () => {
+          if (args.wait === true && host.state().lead === null) throw noLeaderToDescribe();
+          return host.health() as never;
+        };
+      case LOG_HISTORY_ACTION:
+        return async () => host.logHistory();
+      case "failovers":
+        return async () => this.failovers.list() as never;
+      case SYNC_LATENCY_ACTION:
+        return async () => (host.health().reason === null ? this.#slowLeader.report() : {});
+      case SHARED_SETTINGS_ACTION:
+        return async () => this.sharedSettings.respond();
+      case FRONT_ENDS:
+        return async () => this.#frontEnds;
+      case DIAGNOSTICS_ACTION:
+        return () => this.#refreshRehearsals().then(() => this.#diagnostics() as never);
+      case MEMBER_REQUEST:
+        return () => host.serveMember({ topic: String(args.topic), body: String(args.body) });
+    }
+    const format = upgrade.queryLocal(action);
+    return format === undefined ? upgrade.work(action) : async () => format;
+  }
+
+  protected commandTimeoutMs(action: string): number {
+    const { retryMs, callTimeoutMs } = this.#deps.timing;
+    if (LONG_COMMANDS.has(action)) return 2 * VERIFY_LIMITS.responseMsMax;
+    if (action === FRONT_ENDS) return FRONT_ENDS_TIMEOUT_MS;
+    if (HANDOVERS.has(action)) return retryMs + HANDOVER_WAIT_MS;
+    return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
+  }
+
+  /** Omits a member that is unreachable or too old to know the request. */
+  async #collectFrontEnds(own: AdminCommand["args"]): Promise<JsonValue> {
+    this.#frontEnds = own;
+    const responses = await this.admin.atOthers({ action: FRONT_ENDS, args: {} });
+    const others = responses.flatMap(({ node, response }) =>
+      response instanceof ReplicationError ? [] : [[node, response]],
+    );
+    return Object.fromEntries([[this.#deps.nodeId, own], ...others]);
+  }
+
+  async #collectDiagnostics(): Promise<JsonValue> {
+    const [others] = await Promise.all([
+      this.admin.atOthers({ action: DIAGNOSTICS_ACTION, args: {} }),
+      this.#refreshRehearsals(),
+    ]);
+    return toClusterDiagnostics(this.#deps.nodeId, this.#diagnostics(), others);
+  }
+
+  #refreshRehearsals(): Promise<void> {
+    const { timers, timing } = this.#deps;
+    return new Promise((resolve, reject) => {
+      const cancel = timers.after(Math.min(REHEARSAL_WAIT_MS, timing.callTimeoutMs / 4), resolve);
+      Promise.all([this.#rehearsals.refresh(), this.#refreshFileProblems()])
+        .then(() => resolve(), reject)
+        .finally(cancel);
+    });
+  }
+
+  async #refreshFileProblems(): Promise<void> {
+    const request = { topic: FILE_PROBLEMS_TOPIC, body: "{}" };
+    // The client does not serve the topic before it has started.
+    const response = await this.host.serveMember(request).catch(() => undefined);
+    if (typeof response === "string") this.#fileProblems = JSON.parse(response);
+  }
+
+  /** The format levels of the clusters that replicate from this one, which an upgrade waits for. */
+  protected async linkedFormats(_timeoutMs: number): ReturnType<LinkedClusters> {
+    return [];
+  }
+
+  override onEvent(event: string, cause: string): void {
+    if (this.events[event]?.isRecorded !== true) return;
+    this.failovers.record({ event, epoch: this.host.state().hard.term, cause });
+  }
+
+  override synced(ms: number): void {
+    this.#slowLeader.onSync(ms);
+  }
+
+  override logHolds(): readonly LogHold[] {
+    const { base, last } = this.#deps.log;
+    const peers = this.host.state().lead === null ? [] : this.protocolHealth().peers;
+    const holds = peers.map(({ lag, healthy }) => {
+      const after = last.index - (lag ?? last.index);
+      const isResponsive = healthy && after >= base.index;
+      return {
+        holder: "member" as const,
+        after,
+        isResponsive,
+        entriesMax: this.retainedEntriesMax,
+      };
+    });
+    const sent = this.snapshots?.neededAfter() ?? null;
+    if (sent === null) return holds;
+    // The receiver of a snapshot no longer needs the entries that every member has.
+    const reached = holds.map(({ after, isResponsive }) => (isResponsive ? after : 0));
+    const after = holds.length === 0 ? sent : Math.max(sent, Math.min(...reached));
+    return [...holds, { holder: "member", after, isResponsive: true, entriesMax: last.index }];
+  }
+
+  override compacted(base: Position): void {
+    this.input({ kind: "compacted", base } as I);
+  }
+
+  override atMarker(marker: Entry): Promise<void> {
+    this.#observe();
+    return this.verification.atMarker(marker, this.#catchUp.target ?? 0);
+  }
+
+  override abortHost(): AbortHost {
+    return {
+      ...super.abortHost(),
+      // An abort is valid only in the term for which it was proved, so `admit` must not delay it.
+      append: (write) => {
+        this.host.append([write]);
+        this.input();
+      },
+      members: () => this.otherMembers(),
+      request: (to, command, timeoutMs) =>
+        callAdminCommand(to, command, (message) => this.call(to, message, timeoutMs)),
+      isSnapshotWaiting: () => this.snapshots?.isReceived === true,
+    };
+  }
+
+  override setCorruption(found: ContentCheck | undefined): void {
+    this.verification.setCorruption(found);
+  }
+
+  override divergence(): Divergence | undefined {
+    return this.verification.divergence;
+  }
+
+  override defect(): string | undefined {
+    return this.verification.defect;
+  }
+
+  #diagnostics(): NodeDiagnostics {
+    const { host, failovers } = this;
+    const { lastRound } = this.verification;
+    return {
+      at: this.#deps.clock.wallMs(),
+      health: withProblems(host.health(), this.#fileProblems),
+      failovers: failovers.list(),
+      pace: host.latencyHistory(),
+      ...(lastRound && { verification: lastRound }),
+    };
+  }
+
+  /** Runs an admin command on `node` and throws its error, if any. */
+  async #callOrThrow(node: NodeId, command: AdminCommand): Promise<JsonValue> {
+    const outcome = await this.admin.at(node, command);
+    if (outcome instanceof ReplicationError) throw outcome;
+    return outcome;
+  }
+
+  protected snapshotsHost(): SnapshotTransfersHost<I> {
+    return {
+      ...this.host,
+      input: (input) => this.input(input),
+      term: () => this.host.state().hard.term,
+      connection: (id) => this.connection(id),
+      onNoSpace: (shortage) => this.verification.onNoSpace(shortage),
+      offerForRepair: (snapshot) => this.verification.acceptSnapshot(snapshot),
+      withdrawFromRepair: () => this.verification.withdrawSnapshot(),
+    };
+  }
+
+  #verificationHost(): VerificationHost {
+    const self = this.#deps.own.id;
+    return {
+      self,
+      members: () => this.verifiedMembers(),
+      append: (write) => this.append([write]),
+      leads: () => this.host.view().isLeader,
+      leader: () => this.leader(),
+      applied: () => this.host.applied().index,
+      connection: (id) => this.connection(id),
+      sendSnapshot: async (to, snapshot) => {
+        const { snapshots } = this;
+        if (snapshots === undefined) await snapshot.close();
+        else await snapshots.sendForced(to, snapshot);
+      },
+      handOver: () => void this.admin.at(self, { action: this.transferAction, args: {} }),
+      verifyAtLeader: (leader, overruled) =>
+        this.#callOrThrow(leader, {
+          action: "verify",
+          args: overruled ? { overruled, node_id: this.nameOf(self) } : {},
+        }),
+      isSnapshotWaiting: () => this.snapshots?.isReceived === true,
+      keepAtLeader: (leader, source) =>
+        this.#callOrThrow(leader, {
+          action: "keep replica",
+          args: { node_id: this.nameOf(source), successor: true },
+        }),
+      nameOf: (id) => this.nameOf(id),
+      fail: (error) => this.host.fail(error),
+    };
+  }
+
+  /** Waits while another node is expected to take over as leader, for at most `handOverMs`. */
+  protected async waitForSuccessor(isExpected: () => boolean): Promise<void> {
+    const { clock, timers, timing } = this.#deps;
+    const untilMs = clock.monotonicMs() + timing.handOverMs;
+    while (isExpected() && clock.monotonicMs() < untilMs) await delay(timers, timing.tickMs);
+  }
+
+  override close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#ticking?.();
+    this.#rehearsals.close();
+    this.#leaderCommands.close();
+    await this.closeComponents();
+    await this.#deps.transport.close();
+    await this.snapshots?.close();
+    await this.failovers.close();
+    await this.#deps.promises.flushed();
+  }
+}
+
+function toRefusal(error: unknown): ReplicationError {
+  if (error instanceof InvariantViolation) throw error;
+  return toReplicationError(error);
+}
