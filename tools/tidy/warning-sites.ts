@@ -27,7 +27,7 @@ const EMITTERS: readonly (readonly [callee: RegExp, path: RegExp])[] = [
 
 /** These name the levels, or print the warnings of other files. */
 const SINKS =
-  /^pkg\/(runtime\/(logger|node\/warning-logger)|config\/settings|replication\/health\/catalogue)\.ts$/;
+  /^pkg\/(runtime\/(logger|node\/warning-logger)|config\/settings|replication\/catalogue)\.ts$/;
 
 export function findWarnings({ path, text }: Source): WarningSite[] {
   if (SINKS.test(path) || !/warn|\bnote\(|\breport\(/i.test(text)) return [];
