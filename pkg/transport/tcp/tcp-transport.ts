@@ -65,7 +65,7 @@ function checkOptions(options: TransportOptions): void {
   }
 }
 
-class TcpTransport implements ClusterTransport {
+export class TcpTransport implements ClusterTransport {
   reloads = 0;
   readonly #context: TransportContext;
   readonly #rehearsals: HandshakeRehearsals;

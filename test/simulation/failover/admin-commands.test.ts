@@ -1,34 +1,21 @@
 import { describe, expect, it } from "vitest";
 import { sendAdminCommand } from "../../../pkg/replication/client/send.js";
-import { ConfiguredNodes } from "../raft/configured-nodes.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import {
   create,
   cutOff,
   elapsedMs,
   startPair,
+  startPrimaryRegion,
   startRaft,
   startReplicatedRegion,
   suspend,
-  transferToA,
 } from "./deployments.js";
 
 const send = (nodes: ConfiguredNodes, host: string, action, args = {}, timeoutMs?: number) =>
   sendAdminCommand(nodes.node(host).replicator, action, args, timeoutMs);
 
 const termOf = async (nodes: ConfiguredNodes) => (await nodes.health(await nodes.leader())).term;
-
-/** Starts the primary region `eu` of `a`, `b` and `c`, led by `a`, and the region `us` of `e`. */
-async function startPrimaryRegion(): Promise<ConfiguredNodes> {
-  const nodes = new ConfiguredNodes();
-  const common = { MODE: "multi_region", PRIMARY_REGION: "eu", RAFT_BOOTSTRAP: "true" };
-  const eu = { RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688", REMOTE_REGIONS: "us:e:7688" };
-  const us = { RAFT_PEERS: "e:e:7688", REMOTE_REGIONS: "eu:a:7688,eu:b:7688,eu:c:7688" };
-  await nodes.start(["a", "b", "c"], { ...common, ...eu, REGION_ID: "eu" });
-  await nodes.start(["e"], { ...common, ...us, REGION_ID: "us" });
-  await nodes.time.advance(5_000);
-  await transferToA(nodes);
-  return nodes;
-}
 
 const EVERY_MODE = [
   ["verify", {}, { equal: true }],

@@ -132,6 +132,19 @@ export async function startReplicatedRegion(): Promise<ConfiguredNodes> {
   return nodes;
 }
 
+/** Starts the primary region `eu` of `a`, `b` and `c`, led by `a`, and the region `us` of `e`. */
+export async function startPrimaryRegion(): Promise<ConfiguredNodes> {
+  const nodes = new ConfiguredNodes();
+  const common = { MODE: "multi_region", PRIMARY_REGION: "eu", RAFT_BOOTSTRAP: "true" };
+  const eu = { RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688", REMOTE_REGIONS: "us:e:7688" };
+  const us = { RAFT_PEERS: "e:e:7688", REMOTE_REGIONS: "eu:a:7688,eu:b:7688,eu:c:7688" };
+  await nodes.start(["a", "b", "c"], { ...common, ...eu, REGION_ID: "eu" });
+  await nodes.start(["e"], { ...common, ...us, REGION_ID: "us" });
+  await nodes.time.advance(5_000);
+  await transferToA(nodes);
+  return nodes;
+}
+
 async function startRegionNode(nodes: ConfiguredNodes, host: string, settings: Settings) {
   const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
   onTestFinished(() => store.dispose());
