@@ -32,8 +32,8 @@ module.exports = {
     "pkg/replication",
     "runtime",
     `bookmark catalogue command command-envelope errors failover-log health-types limits
-      listen-error mode-names payload peer-credentials problem region-results replicator stored-
-      texts write-routing`.split(/\s+/),
+      listen-error mode-names payload peer-credentials problem region-results replicator requests
+      stored-texts write-routing`.split(/\s+/),
     `ports wire options quorum progress core history mode admin health upgrade forwarding snapshot
       set-aside salvage outcomes skip abort verification driver peers arbiter standalone raft
       ha-standby multi-region client`.split(/\s+/),

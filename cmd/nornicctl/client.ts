@@ -3,14 +3,13 @@ import { messageOf } from "../../pkg/base/message-of.js";
 import { printable } from "../../pkg/base/printable.js";
 import { sh } from "../../pkg/base/shell.js";
 import { readText } from "../../pkg/config/read-text.js";
+import { isTransientCode } from "../../pkg/replication/errors.js";
 import {
   ADMIN_COMMANDS,
   type AdminArgs,
   type RoutedAction,
   routesOf,
-} from "../../pkg/replication/admin/commands.js";
-import { MOVES } from "../../pkg/replication/client/planned-move.js";
-import { isTransientCode } from "../../pkg/replication/errors.js";
+} from "../../pkg/replication/requests.js";
 import { connectionReason } from "../../pkg/runtime/node/system-error.js";
 import { EXIT } from "../exit-codes.js";
 import {
@@ -114,7 +113,7 @@ export class Client {
     const fields = Object.entries(given).filter(
       ([name, value]) => value !== undefined && !url.includes(`:${name}`),
     );
-    const isMove = MOVES.includes(action);
+    const isMove = ADMIN_COMMANDS[action].movesLeader !== undefined;
     if (method === "POST")
       return this.json(path, { method, body: Object.fromEntries(fields), timeoutMs, isMove });
     const query = new URLSearchParams(fields as [string, string][]);

@@ -1,11 +1,11 @@
 import type { JsonValue, Position } from "../base/index.js";
-import type { AdminAction } from "../replication/admin/commands.js";
 import type { ApplicationStatus } from "../replication/client/application-status.js";
 import type { ClusterApplication } from "../replication/client/cluster-application.js";
 import type { Health, ReplicatorEvent } from "../replication/index.js";
 import type { ConflictEvent } from "../replication/ports/conflict-events.js";
 import type { SnapshotReader } from "../replication/ports/index.js";
 import type { ReadLevel } from "../replication/replicator.js";
+import type { AdminAction } from "../replication/requests.js";
 import type { Admission } from "./admission.js";
 import type { AuditLog } from "./auth/audit-log.js";
 import type { Authenticator } from "./auth/authentication.js";

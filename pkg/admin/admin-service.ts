@@ -1,6 +1,5 @@
 import type { JsonValue, Position } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
-import type { AdminAction } from "../replication/admin/commands.js";
 import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.js";
 import {
   type ClusterApplication,
@@ -19,6 +18,7 @@ import { damageText, isValidContent } from "../replication/ports/content.js";
 import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
 import { StateMachineError } from "../replication/ports/state-machine.js";
 import type { ReadLevel } from "../replication/replicator.js";
+import type { AdminAction } from "../replication/requests.js";
 import type { Metrics, RuntimeDeps } from "../runtime/index.js";
 import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
 import { Admission } from "./admission.js";

@@ -7,10 +7,7 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { FILES } from "../data-dir/layout.js";
-import {
-  CLUSTER_DIAGNOSTICS_ACTION,
-  type NodeDiagnostics,
-} from "../replication/driver/diagnostics.js";
+import type { NodeDiagnostics } from "../replication/driver/diagnostics.js";
 import { clusterProblems } from "../replication/health/cluster.js";
 import type { ReplicatorClient } from "../replication/index.js";
 import type { HealthProblem } from "../replication/problem.js";
@@ -57,7 +54,7 @@ async function problemsOfMembers(replicator: ReplicatorClient): Promise<readonly
   if (members.length === 0) return own.problems;
   // A member without a report counts as not examined.
   const diagnostics = await replicator
-    .order(CLUSTER_DIAGNOSTICS_ACTION, {}, { timeoutMs: MEMBERS_TIMEOUT_MS })
+    .order("accounts", {}, { timeoutMs: MEMBERS_TIMEOUT_MS })
     .catch(() => ({}));
   const reports = Object.values<Partial<NodeDiagnostics>>(Object(diagnostics)).flatMap(
     ({ health }) => health ?? [],

@@ -3,8 +3,8 @@ import { formatHostPort } from "../config/address.js";
 import type { Config } from "../config/index.js";
 import { callAdminCommand } from "../replication/admin/admin-rpc.js";
 import { ReplicationError } from "../replication/errors.js";
-import { decodeHistory, type History, LOG_HISTORY_ACTION } from "../replication/history/index.js";
-import type { AdminResult } from "../replication/mode/mode.js";
+import { decodeHistory, type History } from "../replication/history/index.js";
+import type { AdminCommand, AdminResult } from "../replication/mode/mode.js";
 import { type PeerConnection, TransportError } from "../replication/ports/index.js";
 import {
   type Seed,
@@ -86,7 +86,7 @@ export async function surveyAs(
 
 async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberReport> {
   let refusal: string | undefined;
-  const call = (action: string): Promise<AdminResult> =>
+  const call = (action: AdminCommand["action"]): Promise<AdminResult> =>
     callAdminCommand(seed.id ?? seed.address, { action, args: {} }, (message) =>
       connection.call(message, { timeoutMs: TIMEOUT_MS }).catch((error: unknown) => {
         refusal = refusalOf(error);
@@ -98,9 +98,9 @@ async function reportOf(seed: Seed, connection: PeerConnection): Promise<MemberR
     await connection.close();
     return { ...found, error: refusal ?? found.error, isRefusal: refusal !== undefined };
   }
-  const log = await call(LOG_HISTORY_ACTION);
+  const log = await call("log history");
   if (log === null || log instanceof ReplicationError) return found;
-  const fields = new PayloadFields(log, LOG_HISTORY_ACTION);
+  const fields = new PayloadFields(log, "log history");
   const history = decodeHistory(fields.value("history"));
   return { ...found, log: { history, lastWrite: fields.count("last_write") } };
 }

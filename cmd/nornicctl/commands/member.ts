@@ -1,5 +1,5 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { AdminArgs, RoutedAction } from "../../../pkg/replication/admin/commands.js";
+import type { AdminArgs, RoutedAction } from "../../../pkg/replication/requests.js";
 import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";

@@ -4,7 +4,6 @@ import type { Principal } from "../../admin/auth/principal.js";
 import { invalid } from "../../admin/invalid-field.js";
 import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
 import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
-import type { AdminAction } from "../../replication/admin/commands.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
 import { startCountdown } from "../../replication/client/countdown.js";
@@ -16,6 +15,7 @@ import {
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
+import type { AdminAction } from "../../replication/requests.js";
 import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
 import type { Random } from "../../runtime/index.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";

@@ -1,8 +1,8 @@
 import type { AdminService } from "../../admin/admin-api.js";
 import type { Principal } from "../../admin/auth/principal.js";
 import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
-import type { AdminAction } from "../../replication/admin/commands.js";
 import type { Bookmark, Durability, ReadLevel, Receipt } from "../../replication/index.js";
+import type { AdminAction } from "../../replication/requests.js";
 import type { CreationBatch } from "../../storage/graph/creation-batch.js";
 import type {
   Change,

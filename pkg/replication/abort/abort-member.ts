@@ -6,11 +6,11 @@ import {
   type Position,
 } from "../../base/index.js";
 import { delay, type RuntimeDeps } from "../../runtime/index.js";
-import { handleAdminCommand } from "../admin/admin-rpc.js";
+import { serveAtTransport } from "../admin/admin-rpc.js";
 import type { CoreView } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
 import type { AbortHost, AdminResult } from "../mode/mode.js";
-import { type Entry, MessageType, type RequestHandler } from "../ports/index.js";
+import type { Entry, RequestHandler } from "../ports/index.js";
 import { encodeAbort } from "./abort-entry.js";
 import {
   type AbortState,
@@ -75,15 +75,12 @@ export class AbortMember {
 
   /** Answers requests for this node's report, even after it has failed. Passes others to `next`. */
   handler(next: RequestHandler): RequestHandler {
-    return (from, message, cluster) => {
-      if (message.type !== MessageType.order || Object(message.payload).action !== ACTION)
-        return next(from, message, cluster);
+    const respond = async (args: unknown): Promise<JsonValue> => {
       this.#host.applyNow();
-      return handleAdminCommand(message, async ({ args }) => {
-        this.evidence.addBounds(Object(args).bounds);
-        return this.#report() as unknown as JsonValue;
-      });
+      this.evidence.addBounds(Object(args).bounds);
+      return this.#report() as unknown as JsonValue;
     };
+    return serveAtTransport(ACTION, respond, next);
   }
 
   /** Stores and announces that this process acknowledges nothing after `index`. */
@@ -184,7 +181,7 @@ export class AbortMember {
   async #ask(inquiry: Inquiry, member: NodeId): Promise<void> {
     if (inquiry.asked.has(member)) return;
     inquiry.asked.add(member);
-    const command = { action: ACTION, args: {} };
+    const command = { action: ACTION, args: {} } as const;
     const report = this.#toReport(await this.#host.request(member, command, MEMBER_WAIT_MS));
     this.evidence.addBounds(report?.bounds);
     inquiry.findings = addReport(inquiry.findings, inquiry.attempt, member, report);

@@ -2,7 +2,13 @@ import { messageOf } from "../../base/message-of.js";
 import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
 import { toLeaderCallError } from "../mode/leader-call-error.js";
 import type { AdminCommand, AdminResult } from "../mode/mode.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
+import {
+  MessageType,
+  type PeerMessage,
+  type PeerPayload,
+  type RequestHandler,
+} from "../ports/index.js";
+import type { RequestsWith } from "../requests.js";
 import { PayloadFields } from "../wire/index.js";
 
 type Call = (message: PeerMessage) => Promise<PeerMessage>;
@@ -60,12 +66,24 @@ export async function handleAdminCommand(
 ): Promise<PeerMessage> {
   const fields = new PayloadFields(message.payload, "order");
   const action = fields.text("action", 64);
-  const outcome = await execute({ action, args: fields.json("args") as AdminCommand["args"] });
+  const outcome = await execute({ action, args: fields.json("args") } as AdminCommand);
   const payload: PeerPayload =
     outcome instanceof ReplicationError
       ? (JSON.parse(JSON.stringify({ error: toErrorData(outcome) })) as PeerPayload)
       : { result: outcome };
   return { type: MessageType.orderResponse, payload };
+}
+
+/** Serves a request at the transport, without a node, and passes any other to `next`. */
+export function serveAtTransport(
+  action: RequestsWith<{ servedBy: "transport" }>,
+  handler: (args: AdminCommand["args"]) => Promise<AdminResult>,
+  next: RequestHandler,
+): RequestHandler {
+  return (from, message, cluster) =>
+    message.type === MessageType.order && Object(message.payload).action === action
+      ? handleAdminCommand(message, ({ args }) => handler(args))
+      : next(from, message, cluster);
 }
 
 /** Converts any failure of an admin command to a `ReplicationError`. */

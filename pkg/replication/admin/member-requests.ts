@@ -1,6 +1,6 @@
 /**
  * Requests between the applications of two members. The replication layer carries them as opaque
- * strings, outside the log. The action `MEMBER_REQUEST` and its arguments are a peer format.
+ * strings, outside the log. A client sends `call members`, and its node sends `member request`.
  */
 
 import type { NodeId } from "../../base/index.js";
@@ -8,11 +8,6 @@ import { ReplicationError } from "../errors.js";
 import type { MemberRequest } from "../mode/mode.js";
 import type { PeerMessage } from "../ports/index.js";
 import { callAdminCommand } from "./admin-rpc.js";
-
-/** The admin command with which a client asks its own node to send a request. */
-export const CALL_MEMBERS = "call members";
-/** The admin command that carries the request to a peer. */
-export const MEMBER_REQUEST = "member request";
 
 export type MemberCall = MemberRequest & {
   /** The name of the recipient; null for every other member. */
@@ -40,7 +35,7 @@ export function callMembers(
   peers: readonly NamedPeer[],
   call: (to: NodeId, message: PeerMessage, timeoutMs: number) => Promise<PeerMessage>,
 ): Promise<MemberReply[]> {
-  const command = { action: MEMBER_REQUEST, args: { topic, body } };
+  const command = { action: "member request", args: { topic, body } } as const;
   const request = async ({ id, name: node }: NamedPeer): Promise<MemberReply> => {
     const result = await callAdminCommand(node, command, (message) => call(id, message, timeoutMs));
     if (typeof result === "string") return { node, body: result };

@@ -1,10 +1,10 @@
 import type { Position } from "../../base/index.js";
 import { invariant } from "../../base/index.js";
-import type { AdminAction, AdminArgs } from "../admin/commands.js";
 import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
 import type { ReclaimedSpace } from "../ports/state-machine.js";
 import type { Mode, ReadLevel } from "../replicator.js";
+import type { AdminAction, AdminArgs } from "../requests.js";
 import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
 import { sendAdminCommand } from "./send.js";
 

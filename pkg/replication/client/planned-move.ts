@@ -5,8 +5,8 @@
  */
 
 import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { AdminAction } from "../admin/commands.js";
 import { ReplicationError } from "../errors.js";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { type Member, mayHaveSupervisors } from "./cluster-application.js";
 
 /** A peer format, like the fields of the request and the response. */
@@ -29,16 +29,6 @@ export interface MoveResponse {
   readonly refusal?: string | undefined;
 }
 
-/** The admin commands that can move the leadership. */
-export const MOVES: readonly AdminAction[] = [
-  "transfer leadership",
-  "step down",
-  "switch over",
-  "promote region",
-  "remove member",
-  "demote member",
-];
-
 /** Sends an admin command with `transfer`, after the application has stopped if the command moves it. */
 export function withPlannedMove<T>(
   replicator: object,
@@ -46,7 +36,7 @@ export function withPlannedMove<T>(
   args: JsonObject,
   transfer: () => Promise<T>,
 ): Promise<T> {
-  if (!MOVES.includes(action) || !mayHaveSupervisors(replicator)) return transfer();
+  if (!ADMIN_COMMANDS[action].movesLeader || !mayHaveSupervisors(replicator)) return transfer();
   return stopAndTransfer(replicator, action, args, transfer);
 }
 
@@ -62,7 +52,11 @@ async function stopAndTransfer<T>(
   const move: MoveRequest =
     action === "promote region"
       ? { region: region ?? (await replicator.health()).region }
-      : { target, leaving: action.endsWith("member") ? (leaving ?? null) : undefined };
+      : {
+          target,
+          leaving:
+            ADMIN_COMMANDS[action].movesLeader === "if named" ? (leaving ?? null) : undefined,
+        };
   // The transfer reports a leader that does not respond. One without this topic is fenced instead.
   const request = async (body: MoveRequest): Promise<MoveResponse> => {
     const [response] =

@@ -20,8 +20,7 @@ import {
   silentLogger,
   type Timers,
 } from "../../runtime/index.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../admin/commands.js";
-import { CALL_MEMBERS, type MemberReply } from "../admin/member-requests.js";
+import type { MemberReply } from "../admin/member-requests.js";
 import type { Command } from "../command.js";
 import { ReadLease } from "../driver/read-lease.js";
 import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
@@ -55,6 +54,7 @@ import type {
   ReplicatorEvent,
   WriteOptions,
 } from "../replicator.js";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { withCallerStack } from "./caller-stack.js";
 import type {
   FromNode,
@@ -135,7 +135,7 @@ export class ReplicatorClient implements Replicator {
     if (this.#deps.mode === "standalone") return [];
     // The node reports the members that time out, so it must not be interrupted before that.
     const timeoutMs = call.timeoutMs + this.#deps.limits.commitTimeoutMs;
-    return (await this.order(CALL_MEMBERS, call, { timeoutMs })) as readonly MemberReply[];
+    return (await this.order("call members", call, { timeoutMs })) as readonly MemberReply[];
   });
   protected readonly logger: Logger;
   readonly #deps: ClientDeps;
@@ -508,7 +508,7 @@ export class ReplicatorClient implements Replicator {
     const defaultMs = ADMIN_COMMANDS[action as AdminAction]?.timeoutMs;
     const timeoutMs = options.timeoutMs || (defaultMs ?? this.#deps.limits.commitTimeoutMs);
     const timeout = { ms: timeoutMs, isDefault: !options.timeoutMs };
-    const order = { action, args };
+    const order = { action, args } as AdminCommand;
     const message = (call: number): ToNode => ({ kind: "order", call, order, timeout });
     const waitOptions = { timeoutMs, signal: options.signal };
     const result = (await this.#request(message, waitOptions, "COMMIT_UNKNOWN")) as JsonValue;

@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../base/index.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../admin/commands.js";
 import { ReplicationError } from "../errors.js";
 import type { Mode } from "../replicator.js";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { withPlannedMove } from "./planned-move.js";
 import type { ReplicatorClient } from "./replicator-client.js";
 

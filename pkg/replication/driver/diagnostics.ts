@@ -5,10 +5,6 @@ import type { Health } from "../health-types.js";
 import type { LatencyMinute } from "../mode/latency-history.js";
 import type { RoundSummary } from "../verification/verification.js";
 
-/** The admin action that requests one node's diagnostics. */
-export const DIAGNOSTICS_ACTION = "account";
-/** The admin action that requests the diagnostics of all members. */
-export const CLUSTER_DIAGNOSTICS_ACTION = "accounts";
 /** The topic on which a node asks its own client for the problems of its secret and configuration files. */
 export const FILE_PROBLEMS_TOPIC = "file problems";
 

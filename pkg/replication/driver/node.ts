@@ -18,28 +18,24 @@ import { reportProblems } from "../health/report-problems.js";
 import { verdictOf } from "../health/verdict.js";
 import type { Health } from "../health-types.js";
 import type { LevelProtection } from "../history/health.js";
-import {
-  type BookmarkTimelines,
-  HISTORY_ACTION,
-  type HistoryGate,
-  type NodeHistory,
-} from "../history/index.js";
+import type { BookmarkTimelines, HistoryGate, NodeHistory } from "../history/index.js";
 import { info } from "../mode/events.js";
-import { EXPIRE_ACTION, expiredUnsent } from "../mode/expiry.js";
+import { expiredUnsent } from "../mode/expiry.js";
 import { LargeEntries } from "../mode/large-entries.js";
 import { LatencyHistory } from "../mode/latency-history.js";
-import {
-  ACTIVATE_BACKUP_ACTION,
-  type ArchiveHost,
-  type LogArchive,
-  refusalOf,
-  STATE_MODIFIED_ACTION,
-} from "../mode/log-archive.js";
-import type { AdminCommand, AdminTimeout, MemberRequest, Mode, ModeHost } from "../mode/mode.js";
+import { type ArchiveHost, type LogArchive, refusalOf } from "../mode/log-archive.js";
+import type {
+  AdminCommand,
+  AdminResult,
+  AdminTimeout,
+  MemberRequest,
+  Mode,
+  ModeHost,
+} from "../mode/mode.js";
 import { admitByTerm, isFenced } from "../mode/term-fence.js";
 import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "../mode/tickets.js";
 import type { ReadRequest } from "../mode/waiting-reads.js";
-import { COORDINATE_ACTION, type GateHost, type WriteGate } from "../mode/write-gate.js";
+import type { GateHost, WriteGate } from "../mode/write-gate.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
 import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
 import type { HealthProblem } from "../problem.js";
@@ -48,7 +44,7 @@ import type { SetAside } from "../set-aside/index.js";
 import type { FailedRange } from "../skip/apply-progress.js";
 import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
 import type { ApplyWatchdog } from "./apply-watchdog.js";
-import { Compactor, LOAD_INSTALLED_ACTION } from "./compactor.js";
+import { Compactor } from "./compactor.js";
 import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
 import { Driver, type TicketResult } from "./driver.js";
 import { HistoryKeeper } from "./history-keeper.js";
@@ -282,6 +278,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
 
   #modeHost(): ModeHost<State, I> {
     return {
+      mode: this.#deps.identity.mode,
+      handlers: this.#handlers(),
       tickets: this.#tickets,
       input: (input) => this.#driver.input(input),
       append: (writes) => this.#append(writes),
@@ -297,10 +295,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       withImmediateApply: (work) => this.#withImmediateApply(work),
       exclusively: (body) => this.#driver.exclusively(body),
       coordinate: (request, from) => this.#handleAtGate(request, from),
-      beforeHandover: (handOver) => {
-        this.#gate?.beforeHandover?.(handOver);
-        return this.#gate?.beforeHandover !== undefined;
-      },
+      beforeHandover: (handOver) =>
+        this.#gate?.beforeHandover ? this.#gate.beforeHandover(handOver) : void handOver(),
       serveMember: async (request) =>
         (await this.#deps.listener.onMemberRequest?.(request)) ?? null,
       peerAhead: () => this.#deps.historyGate?.peerAhead(),
@@ -405,12 +401,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return expiredUnsent(this.#leaderOf(this.#driver.view()) === null ? "NO_LEADER" : "OVERLOADED");
   }
 
-  #expire(call: number, { calls }: AdminCommand["args"]): void {
-    this.#deps.mode.expire(new Set(Array.isArray(calls) ? calls : []));
-    this.#flushResults();
-    this.#deps.listener.onAdminResult(call, null);
-  }
-
   /** DR-16: returns the calls that wait only for the apply of these committed entries, if any. */
   callsAcknowledgedBy(entries: readonly Entry[]): WaitingCalls | undefined {
     const last = this.#pendingCount === 0 ? undefined : entries.at(-1);
@@ -439,51 +429,36 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return this.#deps.mode.isReadable(durationMs) && !this.#readError(false);
   }
 
-  /** Runs an admin command and responds through the listener. */
+  /** Runs a request of the client, and responds through the listener. */
   administer(call: number, command: AdminCommand, timeout: AdminTimeout): void {
-    const failure = this.#failureError();
-    if (failure !== undefined) this.#deps.listener.onAdminResult(call, failure);
-    else if (command.action === "compact") void this.#compact(call);
-    else if (command.action === "reclaim space")
-      void this.#space.reclaim().then((result) => this.#deps.listener.onAdminResult(call, result));
-    else if (command.action === LOAD_INSTALLED_ACTION)
-      void this.#compactor.closeLoad().then(() => this.#deps.listener.onAdminResult(call, null));
-    else if (command.action === STATE_MODIFIED_ACTION) this.#onStateModified(call);
-    else if (command.action === ACTIVATE_BACKUP_ACTION) this.#activateBackup(call);
-    else if (command.action === EXPIRE_ACTION) this.#expire(call, command.args);
-    else if (command.action === HISTORY_ACTION) this.#reportHistory(call);
-    else if (command.action === COORDINATE_ACTION) void this.#coordinate(call, command.args);
-    else
-      this.#deps.mode.administer(
-        command,
-        (outcome) => this.#deps.listener.onAdminResult(call, outcome),
-        timeout,
-      );
-  }
-
-  #onStateModified(call: number): void {
-    this.#archive?.stateModified();
-    this.#deps.listener.onAdminResult(call, null);
-  }
-
-  #activateBackup(call: number): void {
-    const respond = () => this.#deps.listener.onAdminResult(call, refusalOf(this.#archive) ?? null);
-    if (this.#archive === undefined) respond();
-    else this.#archive.activate(respond);
-  }
-
-  #reportHistory(call: number): void {
-    const history = this.#history?.encodedUpTo(this.#driver.applier.applied.index);
-    this.#deps.listener.onAdminResult(call, history ?? null);
-  }
-
-  async #coordinate(
-    call: number,
-    { request = null, timeoutMs }: AdminCommand["args"],
-  ): Promise<void> {
     const { mode, listener } = this.#deps;
-    const response = mode.coordinate(request, Number(timeoutMs));
-    listener.onAdminResult(call, await (response ?? this.#handleAtGate(request)));
+    const respond = (result: AdminResult) => listener.onAdminResult(call, result);
+    const failure = this.#failureError();
+    if (failure !== undefined) respond(failure);
+    else void mode.administer(command, timeout).then(respond);
+  }
+
+  #handlers(): ModeHost<State, I>["handlers"] {
+    const { mode } = this.#deps;
+    return {
+      compact: () => this.#compact(),
+      "reclaim space": () => this.#space.reclaim(),
+      "load installed": () => this.#compactor.closeLoad().then(() => null),
+      "state modified": () => this.#archive?.stateModified() ?? null,
+      "activate backup": async () => {
+        await new Promise<void>((done) => (this.#archive ? this.#archive.activate(done) : done()));
+        return refusalOf(this.#archive) ?? null;
+      },
+      "expire writes": ({ calls }) => {
+        mode.expire(new Set(Array.isArray(calls) ? calls : []));
+        this.#flushResults();
+        return null;
+      },
+      "history identity": () =>
+        this.#history?.encodedUpTo(this.#driver.applier.applied.index) ?? null,
+      coordinate: ({ request = null, timeoutMs }) =>
+        mode.coordinate(request, Number(timeoutMs)) ?? this.#handleAtGate(request),
+    };
   }
 
   async #handleAtGate(request: JsonValue, from?: NodeId): Promise<JsonValue | ReplicationError> {
@@ -491,15 +466,12 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return this.#gate.handle(request, from !== undefined, from).catch(toReplicationError);
   }
 
-  async #compact(call: number): Promise<void> {
-    const { listener, log } = this.#deps;
+  async #compact(): Promise<AdminResult> {
     try {
       const { index, term } = await this.#compactor.now();
-      listener.onAdminResult(call, { index, term, first_index: log.firstIndex });
+      return { index, term, first_index: this.#deps.log.firstIndex };
     } catch (error) {
-      const reason = messageOf(error);
-      const message = `log compaction failed: ${reason}`;
-      listener.onAdminResult(call, new ReplicationError("STORAGE_FAILED", message));
+      return new ReplicationError("STORAGE_FAILED", `log compaction failed: ${messageOf(error)}`);
     }
   }
 

@@ -9,5 +9,4 @@
 export { decodeForwardResponse, forwardMessage } from "./forward-wire.js";
 export type { ForwardedWrite } from "./forwarder.js";
 export type { LeaderRead } from "./leader-reads.js";
-export { READ_HERE } from "./read-levels.js";
 export { Router, type RouterDeps } from "./router.js";

@@ -4,9 +4,6 @@ import type { AdminCommand, AdminResult, SettleRead } from "../mode/mode.js";
 import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import type { LeaderReads } from "./leader-reads.js";
 
-/** The admin action that makes a node run a quorum read, and respond once it has applied it. */
-export const READ_HERE = "read here";
-
 export interface ReadLevelsDeps {
   /** The other nodes that must confirm a read at level `ALL`. */
   replicas(): readonly NodeId[];
@@ -55,7 +52,7 @@ export class ReadLevels {
     if (own instanceof ReplicationError) return own;
     const missing = await Promise.all(
       replicas().map(async (id) => {
-        const response = await sendCommand(id, { action: READ_HERE, args: {} });
+        const response = await sendCommand(id, { action: "read here", args: {} });
         return response instanceof ReplicationError ? [`${nameOf(id)} (${response.message})`] : [];
       }),
     );

@@ -28,7 +28,7 @@ describe("a pause of automatic failover", () => {
   it("HB-70 survives a power loss, and expires", async () => {
     const { time, disk, open } = await world();
     const first = open();
-    await first.pause.work("pause failover", { for_ms: HOUR_MS })?.();
+    await first.pause.handlers["pause failover"]({ for_ms: HOUR_MS });
     expect(first.held).toEqual([false, true]);
     disk.crash({ keepPercent: 0 });
     const second = open();
@@ -44,9 +44,9 @@ describe("a pause of automatic failover", () => {
   it("HB-70 names the nodes that failed, and can be ended early", async () => {
     const { disk, open } = await world();
     const { pause, held } = open(new ReplicationError("COMMIT_UNKNOWN", "b did not answer"));
-    const paused = await pause.work("pause failover", { for_ms: HOUR_MS })?.();
+    const paused = await pause.handlers["pause failover"]({ for_ms: HOUR_MS });
     expect(paused).toMatchObject({ failed: [{ node: "b", reason: "b did not answer" }] });
-    await pause.work("resume failover", {})?.();
+    await pause.handlers["resume failover"]({});
     expect([pause.untilMs, held.at(-1)]).toEqual([null, false]);
     disk.crash({ keepPercent: 0 });
     expect(open().held).toEqual([false]);
@@ -56,7 +56,7 @@ describe("a pause of automatic failover", () => {
     const { open } = await world();
     const { pause, held } = open();
     for (const for_ms of [0, 169 * HOUR_MS, "1h", 1.5]) {
-      expect(() => pause.work("pause failover", { for_ms })?.()).toThrow(/from 1 ms to 7 days/);
+      expect(() => pause.handlers["pause failover"]({ for_ms })).toThrow(/from 1 ms to 7 days/);
     }
     expect(held).toEqual([false]);
   });

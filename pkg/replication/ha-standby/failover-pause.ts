@@ -3,7 +3,7 @@ import { messageOf } from "../../base/message-of.js";
 import { readFile, replaceFile } from "../../runtime/files.js";
 import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { AdminCommand } from "../mode/mode.js";
+import type { AdminCommand, Handler } from "../mode/mode.js";
 
 const FILE = "failover-pause.json";
 const BYTES_MAX = 1_024;
@@ -13,11 +13,6 @@ const DAY_MS = 86_400_000;
  * NORNICDB_CLUSTER_HA_AUTO_FAILOVER=false.
  */
 const PAUSE_MS_MAX = 7 * DAY_MS;
-/**
- * Internal admin command that pauses automatic failover on the receiving node only. The string is
- * part of the wire protocol.
- */
-const PAUSE_LOCAL_ACTION = "pause failover here";
 
 export interface FailoverPauseDeps {
   readonly fileSystem: FileSystem;
@@ -93,16 +88,12 @@ export class FailoverPause {
     this.#log("failover_resumed", "The pause of automatic failover has expired");
   }
 
-  /** The handler of an admin command; undefined if the action is not about pausing failover. */
-  work(action: string, args: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
-    if (action === PAUSE_LOCAL_ACTION)
-      return () => this.#set(toUntilMs(args.until_ms, this.#deps.clock));
-    if (action === "pause failover") {
-      return () => this.#setOnAllNodes(this.#deps.clock.wallMs() + toPauseMs(args.for_ms));
-    }
-    if (action === "resume failover") return () => this.#setOnAllNodes(0);
-    return undefined;
-  }
+  readonly handlers = {
+    "pause failover": ({ for_ms }) =>
+      this.#setOnAllNodes(this.#deps.clock.wallMs() + toPauseMs(for_ms)),
+    "resume failover": () => this.#setOnAllNodes(0),
+    "pause failover here": ({ until_ms }) => this.#set(toUntilMs(until_ms, this.#deps.clock)),
+  } satisfies Record<string, Handler>;
 
   /**
    * Sets the deadline of the failover pause on the other nodes first, then on this one. The result
@@ -111,7 +102,10 @@ export class FailoverPause {
   async #setOnAllNodes(untilMs: number): Promise<JsonValue> {
     const host = this.#host;
     if (host === undefined) throw new ReplicationError("NO_LEADER", "the node is starting");
-    const others = await host.others({ action: PAUSE_LOCAL_ACTION, args: { until_ms: untilMs } });
+    const others = await host.others({
+      action: "pause failover here",
+      args: { until_ms: untilMs },
+    });
     await this.#set(untilMs);
     const failed = others.flatMap(({ node, response }) =>
       response instanceof ReplicationError

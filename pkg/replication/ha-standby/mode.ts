@@ -1,18 +1,12 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Core } from "../core/effects.js";
 import type { Acknowledgeable } from "../core/state.js";
-import { ReplicationError } from "../errors.js";
-import { READ_HERE } from "../forwarding/index.js";
+import type { ReplicationError } from "../errors.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
 import type { LogHold } from "../mode/log-retention.js";
-import type {
-  AdminCommand,
-  AdminTask,
-  ModeHealth,
-  SettleAdminCommand,
-  SettleRead,
-} from "../mode/mode.js";
+import type { AdminResult, Handlers, ModeHealth, SettleRead } from "../mode/mode.js";
+import type { CoreRequest } from "../mode/tickets.js";
 import { type HandoverCause, PeerMode } from "../peers/peer-mode.js";
 import {
   type Entry,
@@ -22,6 +16,7 @@ import {
   type PeerMessage,
 } from "../ports/index.js";
 import { isLocalLevel, type ReadLevel } from "../replicator.js";
+import type { RequestsOf } from "../requests.js";
 import { SALVAGE_READ_BYTES } from "../salvage/salvage-files.js";
 import {
   arbiterCeiling,
@@ -29,7 +24,7 @@ import {
   type LinkedClusters,
   witnessFormats,
 } from "../upgrade/index.js";
-import { type Done, PRIMARY_ACTIONS, toAdminResult, toCoreRequest } from "./admin-commands.js";
+import { type Done, flagOf, toAdminResult } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
 import { arbiterRehearsal } from "./arbiter-rehearsal.js";
 import type { HaInput } from "./core/effects.js";
@@ -424,29 +419,31 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       : super.handleRequest(from, message);
   }
 
-  protected override runsOnLeader(action: string): boolean {
-    return PRIMARY_ACTIONS.has(action);
-  }
-
-  protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    if (!this.runsOnLeader(command.action)) this.admin.locally(command, settle);
-    else if (this.leader() !== null) this.admin.atLeader(command, settle);
-    else settle(new ReplicationError("NO_LEADER", "no primary is known", { retryAfterMs: 1_000 }));
-  }
-
-  protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    const request = toCoreRequest(command, this.#names);
-    const refusal = request.kind === "read" ? this.host.isolation() : undefined;
-    if (refusal !== undefined) throw refusal;
-    this.submitRequest<Done>(request, (response) =>
-      settle(toAdminResult(response, this.host.view().term, (id) => this.nameOf(id))),
-    );
-  }
-
-  protected override taskOf(command: AdminCommand): AdminTask | undefined {
-    const { action, args } = command;
-    if (action === READ_HERE) return () => this.host.withImmediateApply(() => this.#readHere());
-    return this.#deps.pause.work(action, args) ?? super.taskOf(command);
+  /** The two omitted commands are sent as `switch over`. */
+  protected override handlers(): Omit<
+    Handlers<RequestsOf<"ha_standby">>,
+    "transfer leadership" | "step down"
+  > {
+    const submit = (request: CoreRequest<HaInput>) =>
+      new Promise<AdminResult>((settle) =>
+        this.submitRequest<Done>(request, (response) =>
+          settle(toAdminResult(response, this.host.view().term, (id) => this.nameOf(id))),
+        ),
+      );
+    return {
+      ...this.commonHandlers(),
+      ...this.#deps.pause.handlers,
+      promote: (args) => {
+        const force = flagOf(args, "force");
+        return submit({ kind: "promote", force, othersStopped: flagOf(args, "others_stopped") });
+      },
+      "switch over": (args) => {
+        const target = args.target === undefined ? null : this.nodeOf(args.target, "target");
+        return submit({ kind: "switchover", target });
+      },
+      "read index": () => this.host.isolation() ?? submit({ kind: "read" }),
+      "read here": () => this.host.withImmediateApply(() => this.#readHere()),
+    };
   }
 
   protected override onStateChange(): void {

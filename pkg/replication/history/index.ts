@@ -31,5 +31,3 @@ export { HISTORY_RULES } from "./rules.js";
 
 /** The admin action that returns the encoded history of a node's applied entries. */
 export const HISTORY_ACTION = "history identity";
-/** The admin action by which a stopped node requests the history and last write of a peer's log. */
-export const LOG_HISTORY_ACTION = "log history";

@@ -21,10 +21,3 @@ export function toLeaderCallError(name: string, error: unknown): ReplicationErro
     },
   );
 }
-
-export function noLeaderToDescribe(): ReplicationError {
-  return new ReplicationError("NO_LEADER", "no leader is known", {
-    retryAfterMs: RETRY_AFTER_MS,
-    hint: "health().peers lists the members that this node knows",
-  });
-}

@@ -7,7 +7,8 @@ import type { TimelineCause } from "../history/index.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
 import type { ContentCheck, Entry } from "../ports/index.js";
 import type { HealthProblem } from "../problem.js";
-import type { ReadLevel, ReplicatorEvent } from "../replicator.js";
+import type { Mode as ModeName, ReadLevel, ReplicatorEvent } from "../replicator.js";
+import type { RequestName, RequestsWith } from "../requests.js";
 import type { EventTexts } from "./events.js";
 import type { LatencyMinute } from "./latency-history.js";
 import type { LogHold } from "./log-retention.js";
@@ -30,6 +31,8 @@ export interface AdminTimeout {
 
 /** The services that a node provides to its replication mode, such as Raft or hot standby. */
 export interface ModeHost<State, I> {
+  readonly mode: ModeName;
+  readonly handlers: Handlers<RequestsWith<{ servedBy: "node" }>>;
   readonly tickets: TicketBook;
   input(input: Input | I): void;
   /** Proposes writes to this node's core, subject to the check for free disk space. */
@@ -44,7 +47,7 @@ export interface ModeHost<State, I> {
   health(): Health;
   /** Per-minute latencies of the last hour. */
   latencyHistory(): readonly LatencyMinute[];
-  /** The response to `LOG_HISTORY_ACTION`. */
+  /** The response to `log history`. */
   logHistory(): JsonValue;
   /** Reports that the mode restored a snapshot. Call only with no apply in flight. */
   restored(position: Position): void;
@@ -57,8 +60,8 @@ export interface ModeHost<State, I> {
   exclusively(body: () => Promise<void>): Promise<void>;
   /** Passes another node's request to this node's write gate. */
   coordinate(request: JsonValue, from: NodeId): Promise<AdminResult>;
-  /** See `WriteGate.beforeHandover`. @returns false if the gate has nothing to wait for */
-  beforeHandover(handOver: () => Promise<void>): boolean;
+  /** See `WriteGate.beforeHandover`. Without such a gate, `handOver` is called at once. */
+  beforeHandover(handOver: () => Promise<void>): void;
   /** Passes another member's request to this node's client. */
   serveMember(request: MemberRequest): Promise<JsonValue>;
   /** HI-9: returns a peer that is known to have committed entries which this node lacks. */
@@ -103,14 +106,18 @@ export type ModeHealth = Pick<Health, "address" | "leaderAddr" | "peers" | "lagM
 /** A request about state that is not replicated, from another member. */
 export type MemberRequest = { readonly topic: string; readonly body: string };
 
-/** An action of the admin API with its arguments. */
+/** A request to a node, with its arguments. */
 export interface AdminCommand {
-  readonly action: string;
+  readonly action: RequestName;
   readonly args: { readonly [name: string]: JsonValue };
 }
 
-/** An admin command that runs outside the core. */
-export type AdminTask = () => Promise<JsonValue>;
+/** Validates the arguments of a request and executes it. It may return or throw its error. */
+export type Handler = (
+  args: AdminCommand["args"],
+  isFromClient: boolean,
+) => AdminResult | Promise<AdminResult>;
+export type Handlers<Names extends RequestName> = Readonly<Record<Names, Handler>>;
 
 /**
  * Connects a replication mode to the node that runs it. The node calls `bind` once, passes the
@@ -145,11 +152,8 @@ export abstract class Mode<State, I, E> {
    * @param key - the key that is read, for a single-key read
    */
   abstract read(level: ReadLevel, key: string | undefined, settle: SettleRead): void;
-  abstract administer(
-    command: AdminCommand,
-    settle: SettleAdminCommand,
-    timeout: AdminTimeout,
-  ): void;
+  /** Dispatches a request of this node's client. Never rejects. */
+  abstract administer(command: AdminCommand, timeout: AdminTimeout): Promise<AdminResult>;
   abstract health(): ModeHealth;
 
   abortHost(): AbortHost {

@@ -1,7 +1,7 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionHealth } from "../health-types.js";
-import type { AdminCommand } from "../mode/mode.js";
+import type { AdminCommand, Handler } from "../mode/mode.js";
 import type { RegionInfo, Vector } from "../ports/index.js";
 import type { Leadership } from "./leadership.js";
 import type { RegionOperation, RegionSettings } from "./operations.js";
@@ -26,37 +26,31 @@ export interface RegionAdminDeps {
 const noLeader = (message: string): ReplicationError =>
   new ReplicationError("NO_LEADER", message, { retryAfterMs: 1_000 });
 
-type Work = (args: AdminCommand["args"]) => Promise<JsonValue>;
-
 /** The admin commands for regions. They run on the region's leader. */
 export class RegionAdminCommands {
   readonly #deps: RegionAdminDeps;
-  readonly #handlers: Readonly<Record<string, Work>>;
+  readonly handlers = {
+    "region status": this.#asLeader(() => this.#status()),
+    "promote region": this.#asLeader((args) => this.#promote(args)),
+    "give up region": this.#asLeader((args) => this.#giveUp(args)),
+    "readmit region": this.#asLeader((args) => this.#readmit(args)),
+    "adopt region": this.#asLeader(() => this.#adopt()),
+    "rejoin region": this.#asLeader(({ from, confirm }) =>
+      this.#leadership().rejoin(from === undefined ? from : this.#other(from), confirm === true),
+    ),
+    "verify regions": this.#asLeader(() => this.#leadership().verifier.verify()),
+    "repair region": this.#asLeader(({ from, confirm }) =>
+      this.#leadership().verifier.repairFrom(this.#other(from), confirm === true),
+    ),
+  };
 
   constructor(deps: RegionAdminDeps) {
     this.#deps = deps;
-    this.#handlers = {
-      "region status": async () => this.#status(),
-      "promote region": (args) => this.#promote(args),
-      "give up region": (args) => this.#giveUp(args),
-      "readmit region": (args) => this.#readmit(args),
-      "adopt region": () => this.#adopt(),
-      "rejoin region": ({ from, confirm }) =>
-        this.#leadership().rejoin(from === undefined ? from : this.#other(from), confirm === true),
-      "verify regions": () => this.#leadership().verifier.verify(),
-      "repair region": ({ from, confirm }) =>
-        this.#leadership().verifier.repairFrom(this.#other(from), confirm === true),
-    };
   }
 
-  /** @returns undefined if the action is not a region command */
-  work({ action, args }: AdminCommand): (() => Promise<JsonValue>) | undefined {
-    const work = Object.hasOwn(this.#handlers, action) ? this.#handlers[action] : undefined;
-    if (work === undefined) return undefined;
-    return async () => {
-      if (this.#deps.leads()) return work(args);
-      throw noLeader("this region has no leader now");
-    };
+  #asLeader(handler: Handler): Handler {
+    return (...request) =>
+      this.#deps.leads() ? handler(...request) : noLeader("this region has no leader now");
   }
 
   #leadership(): Leadership {

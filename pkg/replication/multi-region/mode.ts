@@ -3,7 +3,7 @@ import { problemIf } from "../catalogue.js";
 import { ReplicationError } from "../errors.js";
 import { RegionMetrics } from "../health/region-metrics.js";
 import { HISTORY_LEVEL } from "../history/node-history.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleRead } from "../mode/mode.js";
+import type { Handlers, ModeHealth, SettleRead } from "../mode/mode.js";
 import type { Write } from "../mode/tickets.js";
 import { TickClock } from "../peers/tick-clock.js";
 import {
@@ -18,6 +18,7 @@ import type { HealthProblem } from "../problem.js";
 import { RaftMode, type RaftModeDeps } from "../raft/index.js";
 import { RAFT_EVENTS } from "../raft/notes.js";
 import type { ReadLevel } from "../replicator.js";
+import type { RequestsOf } from "../requests.js";
 import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/index.js";
 import { RegionAdminCommands } from "./admin-commands.js";
 import { RegionBootstrap } from "./bootstrap.js";
@@ -290,8 +291,8 @@ export class MultiRegionMode extends RaftMode {
       : super.handleRequest(from, message);
   }
 
-  protected override taskOf(command: AdminCommand): AdminTask | undefined {
-    return super.taskOf(command) ?? this.#adminCommands.work(command);
+  protected override handlers(): Handlers<RequestsOf<"multi_region">> {
+    return { ...super.handlers(), ...this.#adminCommands.handlers };
   }
 
   override setCorruption(found: ContentCheck | undefined): void {

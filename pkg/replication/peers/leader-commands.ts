@@ -3,6 +3,7 @@ import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { Backoff } from "../forwarding/backoff.js";
 import type { AdminCommand, AdminResult, AdminTimeout, SettleAdminCommand } from "../mode/mode.js";
+import { REQUESTS } from "../requests.js";
 
 export interface LeaderCommandsDeps {
   readonly clock: Clock;
@@ -37,13 +38,6 @@ const COMMANDS_MAX = 1_000;
 /** The wait ends this long before the caller's timeout, so that the caller learns the cause. */
 const REPORT_MS = 100;
 const RETRY_AFTER_MS = 1_000;
-/** These commands may be repeated after an unknown outcome. */
-const IDEMPOTENT: ReadonlySet<string> = new Set([
-  "describe",
-  "region status",
-  "verify",
-  "verify regions",
-]);
 
 /**
  * DR-45: holds admin commands until a leader takes them, and follows leader changes.
@@ -149,7 +143,7 @@ export class LeaderCommands {
 }
 
 function mayRetry({ action }: AdminCommand, { code }: ReplicationError): boolean {
-  if (code === "COMMIT_UNKNOWN") return IDEMPOTENT.has(action);
+  if (code === "COMMIT_UNKNOWN") return REQUESTS.get(action)?.isIdempotent === true;
   return code === "NO_LEADER" || code === "NOT_LEADER";
 }
 

@@ -1,60 +1,32 @@
 import { join } from "node:path";
-import {
-  InvariantViolation,
-  type JsonValue,
-  type LogIndex,
-  type NodeId,
-  type Position,
-} from "../../base/index.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type Cancel, delay, noMetrics } from "../../runtime/index.js";
-import {
-  callAdminCommand,
-  callLeaderCommand,
-  handleAdminCommand,
-  toReplicationError,
-} from "../admin/admin-rpc.js";
-import {
-  CALL_MEMBERS,
-  callMembers,
-  MEMBER_REQUEST,
-  type MemberCall,
-} from "../admin/member-requests.js";
+import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "../admin/admin-rpc.js";
+import { callMembers, type MemberCall } from "../admin/member-requests.js";
 import { problemIf } from "../catalogue.js";
 import type { LogState } from "../core/state.js";
 import type { Candidate } from "../core/takeover.js";
-import {
-  CLUSTER_DIAGNOSTICS_ACTION,
-  DIAGNOSTICS_ACTION,
-  FILE_PROBLEMS_TOPIC,
-  type NodeDiagnostics,
-  toClusterDiagnostics,
-} from "../driver/diagnostics.js";
 import { GRANT_MS } from "../driver/read-lease.js";
 import { ReplicationError } from "../errors.js";
 import { FailoverLog } from "../failover-log.js";
 import type { Router, RouterDeps } from "../forwarding/index.js";
 import { handshakeRehearsal } from "../health/handshake-rehearsal.js";
 import { type Rehearsal, Rehearsals } from "../health/rehearsals.js";
-import { withProblems } from "../health/verdict.js";
 import type { Divergence } from "../health-types.js";
-import { LOG_HISTORY_ACTION } from "../history/index.js";
-import { noLeaderToDescribe } from "../mode/leader-call-error.js";
 import type { LogHold } from "../mode/log-retention.js";
 import {
   type AbortHost,
   type AdminCommand,
   type AdminResult,
-  type AdminTask,
   type AdminTimeout,
+  type Handler,
   Mode,
   type ModeHealth,
   type ModeHost,
-  type SettleAdminCommand,
   type SettleRead,
 } from "../mode/mode.js";
 import type { CoreRequest, Refusal, Write } from "../mode/tickets.js";
-import { COORDINATE_ACTION, HANDOVER_WAIT_MS } from "../mode/write-gate.js";
 import {
   type ContentCheck,
   type Entry,
@@ -62,7 +34,6 @@ import {
   type PeerConnection,
   type PeerMessage,
 } from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
 import { CatchUp, type ReplicaPosition } from "../progress/index.js";
 import type { ReadLevel } from "../replicator.js";
 import { SalvageCommands } from "../salvage/salvage-commands.js";
@@ -77,44 +48,23 @@ import {
   reportedFormat,
   Upgrade,
 } from "../upgrade/index.js";
-import { VERIFY_LIMITS, Verification, type VerificationHost } from "../verification/index.js";
+import { Verification, type VerificationHost } from "../verification/index.js";
 import { AdminRouter } from "./admin-router.js";
 import { ApplyDelay } from "./apply-delay.js";
-import { LeaderCommands } from "./leader-commands.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import type { PromiseFile } from "./promise-file.js";
-import { SHARED_SETTINGS_ACTION, SharedSettings } from "./shared-settings.js";
-import { SlowLeader, SYNC_LATENCY_ACTION } from "./slow-leader.js";
+import { reportHandlers } from "./reports.js";
+import { SharedSettings } from "./shared-settings.js";
+import { SlowLeader } from "./slow-leader.js";
 import { StalenessBound } from "./staleness-bound.js";
 import { TickClock } from "./tick-clock.js";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
 const SLOW_TICK_MS = 100;
-/** The admin action that collects the addresses at which the members serve clients. */
-const FRONT_ENDS = "front ends";
-const FRONT_ENDS_TIMEOUT_MS = 1_000;
 /** How long the first write of a new deployment waits for a silent member or region. */
 const FIRST_WRITE_WAIT_MS = 2_000;
 /** The apply delay at which a leader that has not begun to serve hands over. */
 const TAKEOVER_DELAY_MS_MAX = 1_000;
-/** How long diagnostics wait for the results of a new rehearsal. */
-const REHEARSAL_WAIT_MS = 500;
-/** These admin commands read or replace all data. */
-const LONG_COMMANDS: ReadonlySet<string> = new Set([
-  "verify",
-  "reseed",
-  "keep replica",
-  "verify regions",
-  "repair region",
-  "rejoin region",
-]);
-/** The admin commands that make this leader hand over. */
-const HANDOVERS: ReadonlySet<string> = new Set([
-  "transfer leadership",
-  "step down",
-  "switch over",
-  "promote region",
-]);
 
 export interface PeerModeDeps extends PeerDeps {
   readonly own: { readonly id: NodeId };
@@ -147,12 +97,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   readonly #staleness: StalenessBound | undefined;
   readonly #rehearsals: Rehearsals;
   readonly #salvage: SalvageCommands;
-  readonly #leaderCommands: LeaderCommands;
   readonly #catchUp = new CatchUp();
-  /** The problems of this node's secret and configuration files, as its client last gave them. */
-  #fileProblems: readonly HealthProblem[] = [];
-  /** The addresses at which this node serves clients, as its application last gave them. */
-  #frontEnds: AdminCommand["args"] = {};
   /** Set while this node has no connection of its own to the leader. */
   #cutOff: { readonly leader: NodeId; readonly sinceMs: number } | undefined;
   #slowMs: number;
@@ -168,7 +113,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected readonly admin: AdminRouter;
   protected abstract readonly router: Router;
   /** The admin action that transfers leadership. */
-  protected abstract readonly transferAction: string;
+  protected abstract readonly transferAction: AdminCommand["action"];
   /** The most entries that routine compaction keeps for a member that lacks them. */
   protected abstract readonly retainedEntriesMax: number;
   /** Undefined while the node is starting. */
@@ -192,22 +137,13 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       primary: () => this.leader(),
       offer: (writes) => this.router.offer(writes),
     });
-    this.admin = new AdminRouter({
-      self: deps.own.id,
-      leader: () => this.leader(),
-      otherMembers: () => this.otherMembers(),
-      nameOf: (id) => this.nameOf(id),
-      call: (to, message, action) => this.call(to, message, this.commandTimeoutMs(action)),
-      taskOf: (command) => this.taskOf(command),
-      submit: (command, settle) => this.#submit(command, settle),
-    });
-    this.#leaderCommands = this.#openLeaderCommands();
+    this.admin = this.#openAdminRouter();
     this.#slowLeader = new SlowLeader({
       clock,
       logger: deps.logger,
       successors: () => (this.host.view().isLeader ? this.successors("slow_disk") : []),
       nameOf: (id) => this.nameOf(id),
-      requestReport: (from) => this.admin.at(from, { action: SYNC_LATENCY_ACTION, args: {} }),
+      requestReport: (from) => this.admin.at(from, { action: "sync latency", args: {} }),
       handOver: (to) =>
         this.admin.at(deps.own.id, {
           action: this.transferAction,
@@ -236,21 +172,26 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       self: deps.nodeId,
       level: deps.level,
       others: (command) => this.admin.atOthers(command),
+      toLeader: () => {
+        const leader = this.leader() ?? deps.own.id;
+        return leader === deps.own.id ? undefined : (command) => this.#callOrThrow(leader, command);
+      },
       neighbours: (timeoutMs) => this.linkedFormats(timeoutMs),
       append: (write) => this.append([write]),
     });
   }
 
-  #openLeaderCommands(): LeaderCommands {
-    const { clock, own, timing } = this.#deps;
-    return new LeaderCommands({
-      clock,
-      self: own.id,
-      leaderWaitMs: timing.leaderWaitMs,
+  #openAdminRouter(): AdminRouter {
+    return new AdminRouter({
+      ...this.#deps,
+      self: this.#deps.own.id,
+      host: () => this.host,
+      handlers: () => this.handlers(),
       leader: () => this.leader(),
+      otherMembers: () => this.otherMembers(),
       nameOf: (id) => this.nameOf(id),
-      probe: (node) => this.admin.probe(node),
-      attempt: (command, settle) => this.#attempt(command, settle),
+      call: (...call) => this.call(...call),
+      transferEnded: () => this.transferEnded(),
     });
   }
 
@@ -314,12 +255,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected abstract nameOf(id: NodeId): NodeId;
   /** @throws ReplicationError if the argument `field` of an admin command names no node */
   protected abstract nodeOf(value: JsonValue | undefined, field: string): NodeId;
-  /** Whether `routeCommand` passes the action to the leader. */
-  protected abstract runsOnLeader(action: string): boolean;
-  /** Passes an operator's command to the node that must run it. */
-  protected abstract routeCommand(command: AdminCommand, settle: SettleAdminCommand): void;
-  /** @throws ReplicationError if the command is not a valid request to the core */
-  protected abstract submitCommand(command: AdminCommand, settle: SettleAdminCommand): void;
+  /** A handler for each row of the mode. */
+  protected abstract handlers(): Readonly<Record<string, Handler>>;
   /**
    * Returns the voters and learners that replica verification compares. Only voters count toward a
    * majority.
@@ -561,7 +498,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       const nowMs = clock.monotonicMs();
       this.initialLevel.advance();
       this.onTick(nowMs);
-      this.#leaderCommands.tick();
+      this.admin.waiting.tick();
       this.#staleness?.tick(nowMs);
       if (nowMs - this.#slowMs >= SLOW_TICK_MS) {
         this.#slowMs = nowMs;
@@ -592,25 +529,13 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override coordinate(request: JsonValue, timeoutMs: number): Promise<AdminResult> | undefined {
     const leader = this.leader();
     if (leader === null || leader === this.#deps.own.id) return undefined;
-    return callLeaderCommand(leader, { action: COORDINATE_ACTION, args: { request } }, (message) =>
+    return callLeaderCommand(leader, { action: "coordinate", args: { request } }, (message) =>
       this.call(leader, { ...message, type: MessageType.coordinate }, timeoutMs),
     );
   }
 
   override isConnected(node: NodeId): boolean {
     return this.connection(node)?.isConnected() === true;
-  }
-
-  /** A planned change of leader first lets the write gate's open transaction finish. */
-  #submit(command: AdminCommand, settle: SettleAdminCommand): void {
-    const handOver = async (): Promise<void> => {
-      const result = new Promise<AdminResult>((resolve) => this.submitCommand(command, resolve));
-      settle(await result.catch(toRefusal));
-      // The promotion of a region responds before its transfer has ended.
-      await this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
-    };
-    const isHandover = HANDOVERS.has(command.action) && this.host.view().isLeader;
-    if (!isHandover || !this.host.beforeHandover(handOver)) this.submitCommand(command, settle);
   }
 
   /** Handles the peer requests that bypass the core. */
@@ -620,134 +545,42 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
       return this.snapshots.handle(from, message);
     if (type === MessageType.forward) return this.router.remote.take(from, message);
     if (type === MessageType.verify) return this.verification.handle(message);
-    if (type === MessageType.order) return this.admin.handle(message);
+    if (type === MessageType.order)
+      return handleAdminCommand(message, (command) => this.admin.execute(command, false));
     if (type === MessageType.coordinate)
       return handleAdminCommand(message, ({ args }) =>
         this.host.coordinate(args.request ?? null, from),
       );
-    const { mode } = this.host.health();
+    const { mode } = this.host;
     throw new ReplicationError("INVALID", `mode ${mode} does not support message type ${type}`);
   }
 
-  override administer(
-    command: AdminCommand,
-    settle: SettleAdminCommand,
-    timeout: AdminTimeout,
-  ): void {
-    if (this.#waitsForLeader(command)) this.#leaderCommands.submit(command, timeout, settle);
-    else this.#attempt(command, settle);
+  override administer(command: AdminCommand, timeout: AdminTimeout): Promise<AdminResult> {
+    return this.admin.submit(command, timeout);
   }
 
-  /** Health reports and polls must not be delayed. The argument `wait` overrides the default. */
-  #waitsForLeader(command: AdminCommand): boolean {
-    const { action, args } = command;
-    if (typeof args.wait === "boolean") return args.wait;
-    if (action === "finish upgrade" || action === "replay salvage") return true;
-    if (action === "describe" || this.#clientTaskOf(command) !== undefined) return false;
-    return this.runsOnLeader(action);
-  }
-
-  #attempt(command: AdminCommand, settle: SettleAdminCommand): void {
-    const task = this.#clientTaskOf(command);
-    if (task === undefined) this.routeCommand(command, settle);
-    else task().then(settle, (error) => settle(toReplicationError(error)));
-  }
-
-  /** The commands that run on the node whose client sent them, whichever node leads. */
-  #clientTaskOf(command: AdminCommand): AdminTask | undefined {
-    const { action, args } = command;
-    if (action === "failovers") return this.taskOf(command);
-    const salvage = this.#salvage.work(action, args);
-    if (salvage !== undefined) return salvage;
-    if (action === FRONT_ENDS) return () => this.#collectFrontEnds(args);
-    if (action === CLUSTER_DIAGNOSTICS_ACTION) return () => this.#collectDiagnostics();
-    if (action === CALL_MEMBERS) {
-      const peers = this.otherMembers().map((id) => ({ id, name: this.nameOf(id) }));
-      return () => callMembers(args as MemberCall, peers, (...call) => this.call(...call));
-    }
-    const leader = this.leader();
-    const isRemote = leader !== null && leader !== this.#deps.own.id;
-    const toLeader = isRemote ? (sent: AdminCommand) => this.#callOrThrow(leader, sent) : undefined;
-    return this.upgrade.begin(action, toLeader, args);
-  }
-
-  /** @returns undefined for a command that the core handles, or an unknown one */
-  protected taskOf({ action, args }: AdminCommand): AdminTask | undefined {
-    const { host, verification, upgrade } = this;
-    const node = (): NodeId => this.nodeOf(args.node_id, "node_id");
-    switch (action) {
-      case "verify":
-        if (args.overruled === true) return () => verification.sendStateTo(node());
-        return () => verification.verify();
-      case "keep replica":
-        return () => verification.keep(node(), args.successor === true);
-      case "reseed":
-        return () => verification.reseed(node());
-      case "describe":
-        return async () => {
-          if (args.wait === true && host.state().lead === null) throw noLeaderToDescribe();
-          return host.health() as never;
-        };
-      case LOG_HISTORY_ACTION:
-        return async () => host.logHistory();
-      case "failovers":
-        return async () => this.failovers.list() as never;
-      case SYNC_LATENCY_ACTION:
-        return async () => (host.health().reason === null ? this.#slowLeader.report() : {});
-      case SHARED_SETTINGS_ACTION:
-        return async () => this.sharedSettings.respond();
-      case FRONT_ENDS:
-        return async () => this.#frontEnds;
-      case DIAGNOSTICS_ACTION:
-        return () => this.#refreshRehearsals().then(() => this.#diagnostics() as never);
-      case MEMBER_REQUEST:
-        return () => host.serveMember({ topic: String(args.topic), body: String(args.body) });
-    }
-    const format = upgrade.queryLocal(action);
-    return format === undefined ? upgrade.work(action) : async () => format;
-  }
-
-  protected commandTimeoutMs(action: string): number {
-    const { retryMs, callTimeoutMs } = this.#deps.timing;
-    if (LONG_COMMANDS.has(action)) return 2 * VERIFY_LIMITS.responseMsMax;
-    if (action === FRONT_ENDS) return FRONT_ENDS_TIMEOUT_MS;
-    if (HANDOVERS.has(action)) return retryMs + HANDOVER_WAIT_MS;
-    return action === DIAGNOSTICS_ACTION ? callTimeoutMs : retryMs;
-  }
-
-  /** Omits a member that is unreachable or too old to know the request. */
-  async #collectFrontEnds(own: AdminCommand["args"]): Promise<JsonValue> {
-    this.#frontEnds = own;
-    const responses = await this.admin.atOthers({ action: FRONT_ENDS, args: {} });
-    const others = responses.flatMap(({ node, response }) =>
-      response instanceof ReplicationError ? [] : [[node, response]],
-    );
-    return Object.fromEntries([[this.#deps.nodeId, own], ...others]);
-  }
-
-  async #collectDiagnostics(): Promise<JsonValue> {
-    const [others] = await Promise.all([
-      this.admin.atOthers({ action: DIAGNOSTICS_ACTION, args: {} }),
-      this.#refreshRehearsals(),
-    ]);
-    return toClusterDiagnostics(this.#deps.nodeId, this.#diagnostics(), others);
-  }
-
-  #refreshRehearsals(): Promise<void> {
-    const { timers, timing } = this.#deps;
-    return new Promise((resolve, reject) => {
-      const cancel = timers.after(Math.min(REHEARSAL_WAIT_MS, timing.callTimeoutMs / 4), resolve);
-      Promise.all([this.#rehearsals.refresh(), this.#refreshFileProblems()])
-        .then(() => resolve(), reject)
-        .finally(cancel);
-    });
-  }
-
-  async #refreshFileProblems(): Promise<void> {
-    const request = { topic: FILE_PROBLEMS_TOPIC, body: "{}" };
-    // The client does not serve the topic before it has started.
-    const response = await this.host.serveMember(request).catch(() => undefined);
-    if (typeof response === "string") this.#fileProblems = JSON.parse(response);
+  /** The handlers that are the same in every mode with peers. */
+  protected commonHandlers() {
+    const { host, verification, failovers, admin } = this;
+    const node = ({ node_id }: AdminCommand["args"]): NodeId => this.nodeOf(node_id, "node_id");
+    const rehearsals = this.#rehearsals;
+    return {
+      ...this.upgrade.handlers,
+      ...this.#salvage.handlers,
+      ...reportHandlers({ ...this.#deps, host, admin, failovers, verification, rehearsals }),
+      verify: (args) =>
+        args.overruled === true ? verification.sendStateTo(node(args)) : verification.verify(),
+      "keep replica": (args) => verification.keep(node(args), args.successor === true),
+      reseed: (args) => verification.reseed(node(args)),
+      "sync latency": () => (host.health().reason === null ? this.#slowLeader.report() : {}),
+      "shared settings": () => this.sharedSettings.respond(),
+      "member request": ({ topic, body }) =>
+        host.serveMember({ topic: String(topic), body: String(body) }),
+      "call members": (args) => {
+        const peers = this.otherMembers().map((id) => ({ id, name: this.nameOf(id) }));
+        return callMembers(args as MemberCall, peers, (...call) => this.call(...call));
+      },
+    } satisfies Record<string, Handler>;
   }
 
   /** The format levels of the clusters that replicate from this one, which an upgrade waits for. */
@@ -821,18 +654,6 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     return this.verification.defect;
   }
 
-  #diagnostics(): NodeDiagnostics {
-    const { host, failovers } = this;
-    const { lastRound } = this.verification;
-    return {
-      at: this.#deps.clock.wallMs(),
-      health: withProblems(host.health(), this.#fileProblems),
-      failovers: failovers.list(),
-      pace: host.latencyHistory(),
-      ...(lastRound && { verification: lastRound }),
-    };
-  }
-
   /** Runs an admin command on `node` and throws its error, if any. */
   async #callOrThrow(node: NodeId, command: AdminCommand): Promise<JsonValue> {
     const outcome = await this.admin.at(node, command);
@@ -891,6 +712,10 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     while (isExpected() && clock.monotonicMs() < untilMs) await delay(timers, timing.tickMs);
   }
 
+  protected transferEnded(): Promise<void> {
+    return this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
+  }
+
   override close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -899,16 +724,11 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   async #close(): Promise<void> {
     this.#ticking?.();
     this.#rehearsals.close();
-    this.#leaderCommands.close();
+    this.admin.waiting.close();
     await this.closeComponents();
     await this.#deps.transport.close();
     await this.snapshots?.close();
     await this.failovers.close();
     await this.#deps.promises.flushed();
   }
-}
-
-function toRefusal(error: unknown): ReplicationError {
-  if (error instanceof InvariantViolation) throw error;
-  return toReplicationError(error);
 }

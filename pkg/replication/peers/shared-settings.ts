@@ -5,7 +5,6 @@ import { ReplicationError } from "../errors.js";
 import type { AdminCommand, AdminResult } from "../mode/mode.js";
 import type { HealthProblem } from "../problem.js";
 
-export const SHARED_SETTINGS_ACTION = "shared settings";
 const RETRY_MS = 1_000;
 
 /** The settings that a failover would change if members differed, by their keys. */
@@ -86,7 +85,7 @@ export class SharedSettings {
   async #query(id: NodeId, nowMs: number): Promise<void> {
     const reports = this.#reports;
     const dueMs = this.#dueMs.set(id, Number.POSITIVE_INFINITY);
-    const response = await this.#deps.request(id, { action: SHARED_SETTINGS_ACTION, args: {} });
+    const response = await this.#deps.request(id, { action: "shared settings", args: {} });
     if (!(response instanceof ReplicationError)) reports.set(id, Object(response));
     else dueMs.set(id, nowMs + RETRY_MS);
     const { difference } = this;

@@ -3,9 +3,6 @@ import type { Clock, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { AdminResult } from "../mode/mode.js";
 
-/** The admin action that asks a member for `SlowLeader.report`. */
-export const SYNC_LATENCY_ACTION = "sync latency";
-
 const SAMPLES = 9;
 /** A median sync below this is never worth a change of leader. */
 const SLOW_SYNC_MS = 200;

@@ -2,11 +2,11 @@ import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
 import { sh } from "../../base/shell.js";
 import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult, SettleAdminCommand } from "../mode/mode.js";
+import type { AdminCommand, AdminResult, Handler, SettleAdminCommand } from "../mode/mode.js";
 import type { CoreRequest, Refusal } from "../mode/tickets.js";
-import type { MemberChange, RaftEffect, RaftInput } from "./core/effects.js";
+import type { MemberChange, RaftEffect, RaftInput, RegionChange } from "./core/effects.js";
 import { isRemote, type Membership } from "./core/membership.js";
-import { type MemberSettings, PLACE_ACTION, toPlacement } from "./membership/placement.js";
+import { type MemberSettings, toPlacement } from "./membership/placement.js";
 
 export interface RaftAdminCommandsDeps {
   /** Submits a request, such as a membership change, to the Raft core. */
@@ -30,7 +30,6 @@ export interface RaftAdminCommandsDeps {
   readonly waitMs: number;
 }
 
-type Args = AdminCommand["args"];
 type Done = Omit<Extract<RaftEffect, { kind: "done" }>, "kind">;
 
 interface PendingCommand {
@@ -44,50 +43,10 @@ interface EndedTransfer extends PendingCommand {
   readonly done: Done;
 }
 
+const idOf = (args: AdminCommand["args"]): NodeId => toId(args.node_id, "node_id");
+
 const LEARNER_SET = "it has cluster.raft.learner (NORNICDB_CLUSTER_RAFT_LEARNER) set";
 const OUTSIDE_PRIMARY = "it is outside the primary region";
-
-const ACTIONS: Readonly<Record<string, (args: Args) => CoreRequest<RaftInput>>> = {
-  "add member": (args) => ({
-    kind: "change_members",
-    change: {
-      kind: "add",
-      id: toId(args.node_id, "node_id"),
-      address: toAddress(args.address),
-      voter: args.learner !== true,
-      placement: toPlacement(args),
-    },
-  }),
-  "remove member": (args) => ({
-    kind: "change_members",
-    change: { kind: "remove", id: toId(args.node_id, "node_id") },
-  }),
-  "move member": (args) => ({
-    kind: "change_members",
-    change: {
-      kind: "address",
-      id: toId(args.node_id, "node_id"),
-      address: toAddress(args.address),
-    },
-  }),
-  [PLACE_ACTION]: (args) => ({
-    kind: "change_members",
-    change: { kind: "place", id: toId(args.node_id, "node_id"), placement: toPlacement(args) },
-  }),
-  promote: (args) => ({
-    kind: "change_members",
-    change: { kind: "promote", id: toId(args.node_id, "node_id") },
-  }),
-  "demote member": (args) => ({
-    kind: "change_members",
-    change: { kind: "demote", id: toId(args.node_id, "node_id") },
-  }),
-  "transfer leadership": (args) => ({
-    kind: "transfer",
-    target: args.target === undefined || args.target === null ? null : toId(args.target, "target"),
-  }),
-  "step down": () => ({ kind: "step_down" }),
-};
 
 /** Submits membership changes and leadership transfers to the core. */
 export class RaftAdminCommands {
@@ -137,61 +96,63 @@ export class RaftAdminCommands {
     return new ReplicationError("NO_LEADER", `${leader} was elected instead of ${done.successor}`);
   }
 
-  /** @throws ReplicationError if the action is unknown or an argument is invalid */
-  execute({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
-    const request = Object.hasOwn(ACTIONS, action) ? ACTIONS[action]?.(args) : undefined;
-    if (request === undefined)
-      throw new ReplicationError("CONFLICT", `mode raft has no "${action}"`);
-    const change = request.kind === "change_members" ? request.change : undefined;
-    if (change?.kind === "add") this.#add(change, settle);
-    else if (change?.kind === "promote") this.#promote(change.id, settle);
-    else this.begin(request, settle);
+  readonly handlers = {
+    "add member": (args) =>
+      this.#add({
+        kind: "add",
+        id: idOf(args),
+        address: toAddress(args.address),
+        voter: args.learner !== true,
+        placement: toPlacement(args),
+      }),
+    "remove member": (args) => this.change({ kind: "remove", id: idOf(args) }),
+    "move member": (args) =>
+      this.change({ kind: "address", id: idOf(args), address: toAddress(args.address) }),
+    "place member": (args) =>
+      this.change({ kind: "place", id: idOf(args), placement: toPlacement(args) }),
+    "promote member": (args) => this.#promote(idOf(args)),
+    "demote member": (args) => this.change({ kind: "demote", id: idOf(args) }),
+    "transfer leadership": ({ target = null }) =>
+      this.#begin({ kind: "transfer", target: target === null ? null : toId(target, "target") }),
+    "step down": () => this.#begin({ kind: "step_down" }),
+  } satisfies Record<string, Handler>;
+
+  change(change: MemberChange | RegionChange): Promise<AdminResult> {
+    return this.#begin({ kind: "change_members", change });
   }
 
   /** Submits a request, and repeats it for a limited time while it is merely premature. */
-  begin(request: CoreRequest<RaftInput>, settle: SettleAdminCommand): void {
-    const { clock, waitMs } = this.#deps;
-    this.#submit({ request, settle, untilMs: clock.monotonicMs() + waitMs });
+  #begin(request: CoreRequest<RaftInput>): Promise<AdminResult> {
+    const untilMs = this.#deps.clock.monotonicMs() + this.#deps.waitMs;
+    return new Promise((settle) => this.#submit({ request, settle, untilMs }));
   }
 
   /** Adds a node of this cluster's kind. The result says so if it will not get the requested vote. */
-  #add(change: Extract<MemberChange, { kind: "add" }>, settle: SettleAdminCommand): void {
+  async #add(change: Extract<MemberChange, { kind: "add" }>): Promise<AdminResult> {
     const { probe, settingsOf, membership } = this.#deps;
     const { id, address } = change;
     const probing = probe(id, address);
-    if (probing === undefined) {
-      this.begin({ kind: "change_members", change }, settle);
-      return;
-    }
-    void Promise.all([probing, settingsOf(id, address)]).then(([reason, settings]) => {
-      if (reason !== undefined)
-        return settle(new ReplicationError("CONFLICT", `${id} was not added: ${reason}`));
-      const placement = settings === undefined ? (change.placement ?? {}) : toPlacement(settings);
-      const remote = isRemote(membership(), placement) ? OUTSIDE_PRIMARY : undefined;
-      const cause = settings?.learner ? LEARNER_SET : remote;
-      const voter = change.voter && cause === undefined;
-      this.begin({ kind: "change_members", change: { ...change, placement, voter } }, (result) => {
-        const isAsRequested = voter === change.voter || result instanceof ReplicationError;
-        settle(isAsRequested ? result : { ...Object(result), stays_learner: cause });
-      });
-    });
+    if (probing === undefined) return this.change(change);
+    const [reason, settings] = await Promise.all([probing, settingsOf(id, address)]);
+    if (reason !== undefined)
+      return new ReplicationError("CONFLICT", `${id} was not added: ${reason}`);
+    const placement = settings === undefined ? (change.placement ?? {}) : toPlacement(settings);
+    const remote = isRemote(membership(), placement) ? OUTSIDE_PRIMARY : undefined;
+    const cause = settings?.learner ? LEARNER_SET : remote;
+    const voter = change.voter && cause === undefined;
+    const result = await this.change({ ...change, placement, voter });
+    const isAsRequested = voter === change.voter || result instanceof ReplicationError;
+    return isAsRequested ? result : { ...Object(result), stays_learner: cause };
   }
 
   /** RB-16: refuses a learner that would give the vote up again. */
-  #promote(id: NodeId, settle: SettleAdminCommand): void {
+  async #promote(id: NodeId): Promise<AdminResult> {
     const { settingsOf, membership } = this.#deps;
-    const submit = (): void =>
-      this.begin({ kind: "change_members", change: { kind: "promote", id } }, settle);
     const learner = membership().learners.find((member) => member.id === id);
-    if (learner === undefined) {
-      submit();
-      return;
-    }
-    void settingsOf(id, learner.address).then((settings) => {
-      if (!(settings?.learner ?? learner.learnerOnly)) return submit();
-      const hint = `restart ${id} without that setting, then run ${sh`nornicctl member promote ${id}`}`;
-      settle(new ReplicationError("CONFLICT", `${id} stays a learner: ${LEARNER_SET}`, { hint }));
-    });
+    const settings = learner && (await settingsOf(id, learner.address));
+    if (!(settings?.learner ?? learner?.learnerOnly)) return this.change({ kind: "promote", id });
+    const hint = `restart ${id} without that setting, then run ${sh`nornicctl member promote ${id}`}`;
+    return new ReplicationError("CONFLICT", `${id} stays a learner: ${LEARNER_SET}`, { hint });
   }
 
   #submit(command: PendingCommand): void {

@@ -6,15 +6,13 @@ import type { AdminCommand } from "../mode/mode.js";
 import { type Entry, type LogStore, NAMED_KINDS } from "../ports/index.js";
 import { PayloadFields } from "../wire/index.js";
 
-export const LOG_ENTRIES_ACTION = "log entries";
-
 const PAGE_ENTRIES = 4_096;
 /** A larger entry is sent alone. */
 const PAGE_BYTES = 1024 * 1024;
 
 /** Requests the next page of the entries from `after` up to `last`. */
 export function entriesRequest(after: Position, last: Position): AdminCommand {
-  return { action: LOG_ENTRIES_ACTION, args: { after: { ...after }, last: { ...last } } };
+  return { action: "log entries", args: { after: { ...after }, last: { ...last } } };
 }
 
 /** @throws ReplicationError `CONFLICT` unless the log has both positions of the request */
@@ -22,7 +20,7 @@ export function serveEntries(
   log: Pick<LogStore, "termAt" | "read">,
   args: AdminCommand["args"],
 ): JsonValue {
-  const fields = new PayloadFields(args, LOG_ENTRIES_ACTION);
+  const fields = new PayloadFields(args, "log entries");
   const after = fields.position("after");
   const last = fields.position("last");
   if (after.index >= last.index) throw fields.bad("last", "a later position than after");
@@ -41,7 +39,7 @@ export function serveEntries(
 
 /** @throws ReplicationError `INVALID` naming the field */
 export function decodeEntries(response: JsonValue, after: Position): Entry[] {
-  const page = new PayloadFields(response, LOG_ENTRIES_ACTION);
+  const page = new PayloadFields(response, "log entries");
   const entries = page.list("entries", PAGE_ENTRIES);
   if (entries.length === 0) throw page.bad("entries", "a list that is not empty");
   return entries.map((value, at) => {

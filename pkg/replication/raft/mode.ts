@@ -2,22 +2,23 @@ import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js"
 import type { Effect } from "../core/effects.js";
 import type { Acknowledgeable } from "../core/state.js";
 import type { ReplicationError } from "../errors.js";
-import { READ_HERE, Router } from "../forwarding/index.js";
+import { Router } from "../forwarding/index.js";
 import type { EventTexts } from "../mode/events.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../mode/mode.js";
+import type { AdminCommand, Handlers, ModeHealth } from "../mode/mode.js";
 import { PeerMode } from "../peers/peer-mode.js";
 import { sendEntries } from "../peers/send-entries.js";
 import type { PeerConnection } from "../ports/index.js";
 import { CommitTimes, lagBytes } from "../progress/index.js";
+import type { RequestsOf } from "../requests.js";
 import { RaftAdminCommands, toId } from "./admin-commands.js";
 import type { RaftEffect, RaftInput } from "./core/effects.js";
 import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import type { RaftCore } from "./core/step.js";
 import { isChanging } from "./core/view.js";
-import { LOG_ENTRIES_ACTION, serveEntries } from "./log-copy.js";
+import { serveEntries } from "./log-copy.js";
 import { AddressAnnouncer } from "./membership/address-announcer.js";
-import { BOOTSTRAP_REPORT_ACTION, encodeBootstrapReport } from "./membership/bootstrap-report.js";
+import { encodeBootstrapReport } from "./membership/bootstrap-report.js";
 import { MembershipCheckpoint } from "./membership/checkpoint.js";
 import { Discovery } from "./membership/discovery.js";
 import { DiskRenewal } from "./membership/disk-renewal.js";
@@ -25,7 +26,6 @@ import { LearnerSetting } from "./membership/learner-setting.js";
 import { whyOnlyMember } from "./membership/lone-founder.js";
 import {
   encodeMemberSettings,
-  MEMBER_SETTINGS_ACTION,
   type MemberSettings,
   PlacementAnnouncer,
   requestMemberSettings,
@@ -127,7 +127,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       self: own.id,
       settings: deps.settings,
       membership,
-      sendCommand: (command, settle) => this.admin.atLeader(command, settle),
+      sendCommand: (command, settle) => void this.admin.atLeader(command).then(settle),
     });
     this.#discovery = this.#openDiscovery();
     this.#diskRenewal = new DiskRenewal(deps, (disk) => this.input({ kind: "disk_renewed", disk }));
@@ -150,7 +150,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       self: this.#deps.own.id,
       logger: this.#deps.logger,
       membership: () => this.#membership(),
-      sendCommand: (command, settle) => this.admin.atLeader(command, settle),
+      sendCommand: (command, settle) => void this.admin.atLeader(command).then(settle),
     });
   }
 
@@ -260,32 +260,15 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.submitRequest(target ? { kind: "transfer", target } : { kind: "step_down" }, () => {});
   }
 
-  protected override runsOnLeader(): boolean {
-    return true;
-  }
-
-  protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    this.admin.atLeader(command, settle);
-  }
-
-  protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    this.commands.execute(command, settle);
-  }
-
-  protected override taskOf(command: AdminCommand): AdminTask | undefined {
-    if (command.action === READ_HERE)
-      return () => this.host.withImmediateApply(() => this.router.reads.here());
-    if (command.action === BOOTSTRAP_REPORT_ACTION)
-      return async () => encodeBootstrapReport(this.#discovery.report());
-    if (command.action === MEMBER_SETTINGS_ACTION)
-      return async () => encodeMemberSettings(this.#deps.settings);
-    if (command.action === LOG_ENTRIES_ACTION)
-      return async () => serveEntries(this.#deps.log, command.args);
-    return super.taskOf(command);
-  }
-
-  protected override commandTimeoutMs(action: string): number {
-    return action === READ_HERE ? this.#deps.timing.callTimeoutMs : super.commandTimeoutMs(action);
+  protected override handlers(): Handlers<RequestsOf<"raft">> {
+    return {
+      ...this.commonHandlers(),
+      ...this.commands.handlers,
+      "read here": () => this.host.withImmediateApply(() => this.router.reads.here()),
+      "bootstrap report": () => encodeBootstrapReport(this.#discovery.report()),
+      "member settings": () => encodeMemberSettings(this.#deps.settings),
+      "log entries": (args) => serveEntries(this.#deps.log, args),
+    };
   }
 
   #awaitsVoters(): boolean {

@@ -6,7 +6,7 @@ import { problem } from "../catalogue.js";
 import { envelopeFields } from "../command-envelope.js";
 import { isTransientCode, ReplicationError } from "../errors.js";
 import type { ForwardedWrite } from "../forwarding/index.js";
-import type { AdminCommand } from "../mode/mode.js";
+import type { AdminCommand, Handler } from "../mode/mode.js";
 import type { WriteResult } from "../mode/tickets.js";
 import type { HealthProblem } from "../problem.js";
 import { Replay } from "./replay.js";
@@ -47,27 +47,18 @@ export class SalvageCommands {
     this.#deps = deps;
   }
 
-  /** @returns the command's handler; undefined if the action is not a salvage command */
-  work(action: string, args: Args): (() => Promise<JsonValue>) | undefined {
-    const id = String(args.id ?? "");
-    switch (action) {
-      case "list salvage":
-        return async () => ({
-          files: this.#deps.files.list().map((file) => toJson(file, this.#deps.rules)),
-        });
-      case "show salvage":
-        return async () => this.#show(id, args);
-      case "replay salvage":
-        return () => this.#replay(id, args);
-      case "discard salvage":
-        return async () => {
-          await this.#deps.files.discard(id);
-          return { id };
-        };
-      default:
-        return undefined;
-    }
-  }
+  readonly handlers = {
+    "list salvage": () => ({
+      files: this.#deps.files.list().map((file) => toJson(file, this.#deps.rules)),
+    }),
+    "show salvage": (args) => this.#show(String(args.id ?? ""), args),
+    "replay salvage": (args) => this.#replay(String(args.id ?? ""), args),
+    "discard salvage": async (args) => {
+      const id = String(args.id ?? "");
+      await this.#deps.files.discard(id);
+      return { id };
+    },
+  } satisfies Record<string, Handler>;
 
   /** LW-6: one problem for each file with writes that an operator has yet to recover or discard. */
   problems(): HealthProblem[] {

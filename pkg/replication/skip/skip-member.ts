@@ -1,15 +1,13 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.js";
 import type { FileSystem, Logger } from "../../runtime/index.js";
-import { callAdminCommand, handleAdminCommand } from "../admin/admin-rpc.js";
+import { callAdminCommand, serveAtTransport } from "../admin/admin-rpc.js";
 import { ReplicationError } from "../errors.js";
 import { isAccepted, OutcomeFiles } from "../outcomes/outcome-files.js";
 import type { PeerConnection, PeerGate, PeerPayload, RequestHandler } from "../ports/index.js";
-import { MessageType } from "../ports/message-type.js";
 import { PayloadFields } from "../wire/fields.js";
 import { readProgress } from "./apply-progress.js";
 import { decodeSkips, type Skip, SkipList } from "./skip-list.js";
 
-const ACTION = "skip entry";
 const CALL_TIMEOUT_MS = 2_000;
 /** `behind`: the member has not reached the entry. `unknown`: it has no record of its progress. */
 const STATES = ["applied", "failed", "behind", "unknown"] as const;
@@ -50,16 +48,12 @@ export class SkipMember {
 
   /** Answers `askMember`, and passes any other request to `next`. */
   handler(next: RequestHandler): RequestHandler {
-    return (from, message, cluster) => {
-      const isOurs =
-        message.type === MessageType.order && Object(message.payload).action === ACTION;
-      if (!isOurs) return next(from, message, cluster);
-      return handleAdminCommand(message, async ({ args }): Promise<JsonValue> => {
-        const index = new PayloadFields(args, "args").count("index");
-        for (const skip of decodeSkips(args)) await this.skips.add(skip);
-        return { ...this.report(index) };
-      });
+    const respond = async (args: JsonObject): Promise<JsonValue> => {
+      const index = new PayloadFields(args, "args").count("index");
+      for (const skip of decodeSkips(args)) await this.skips.add(skip);
+      return { ...this.report(index) };
     };
+    return serveAtTransport("skip entry", respond, next);
   }
 
   /**
@@ -113,7 +107,7 @@ export async function askMember(
 ): Promise<MemberReport | string> {
   const response = await callAdminCommand(
     name,
-    { action: ACTION, args: { index, skips } },
+    { action: "skip entry", args: { index, skips } },
     (message) => connection.call(message, { timeoutMs: CALL_TIMEOUT_MS }),
   );
   if (response instanceof ReplicationError) return response.message;

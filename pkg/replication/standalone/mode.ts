@@ -1,19 +1,21 @@
 import { type NodeId, type Position, unreachable } from "../../base/index.js";
 import type { Clock, Logger } from "../../runtime/index.js";
+import { Dispatcher } from "../admin/dispatcher.js";
 import { diskProblems } from "../core/disk-conditions.js";
-import { CLUSTER_DIAGNOSTICS_ACTION, toClusterDiagnostics } from "../driver/diagnostics.js";
-import { ReplicationError } from "../errors.js";
+import { toClusterDiagnostics } from "../driver/diagnostics.js";
 import { COMMON_EVENTS, info } from "../mode/events.js";
 import {
   type AdminCommand,
+  type AdminResult,
+  type Handlers,
   Mode,
   type ModeHealth,
-  type SettleAdminCommand,
   type SettleRead,
 } from "../mode/mode.js";
 import type { Write } from "../mode/tickets.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
+import type { RequestsOf } from "../requests.js";
 import { type FormatLevelCache, InitialLevel, Upgrade } from "../upgrade/index.js";
 import type { StandaloneInput } from "./core/inputs.js";
 import type { StandaloneState } from "./core/state.js";
@@ -35,6 +37,7 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   readonly #deps: StandaloneDeps;
   readonly #upgrade: Upgrade;
   readonly #initialLevel: InitialLevel;
+  readonly #requests = new Dispatcher({ host: () => this.host, handlers: () => this.#handlers() });
   #startedEmpty = false;
   #rejectStart: ((error: Error) => void) | undefined;
 
@@ -111,20 +114,15 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
     settle(this.host.applied());
   }
 
-  override administer({ action, args }: AdminCommand, settle: SettleAdminCommand): void {
-    if (action === CLUSTER_DIAGNOSTICS_ACTION) {
-      const { health, latencyHistory } = this.host;
-      const diagnostics = { health: health(), failovers: [], pace: latencyHistory() };
-      settle(toClusterDiagnostics(diagnostics.health.nodeId, diagnostics, []));
-      return;
-    }
-    const work = this.#upgrade.work(action, args);
-    if (work !== undefined) {
-      work().then(settle, settle);
-      return;
-    }
-    const message = `mode standalone has no "${action}"`;
-    settle(new ReplicationError("CONFLICT", message));
+  override administer(command: AdminCommand): Promise<AdminResult> {
+    return this.#requests.execute(command, true);
+  }
+
+  #handlers(): Handlers<RequestsOf<"standalone">> {
+    const { health, latencyHistory } = this.host;
+    const diagnostics = () => ({ health: health(), failovers: [], pace: latencyHistory() });
+    const accounts = () => toClusterDiagnostics(this.#deps.nodeId, diagnostics(), []);
+    return { ...this.#upgrade.handlers, accounts };
   }
 
   override health(): ModeHealth {

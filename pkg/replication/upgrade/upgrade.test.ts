@@ -40,9 +40,9 @@ async function setup(
 
 it("UP-1 raises the level once every member supports it", async () => {
   const { upgrade, proposed } = await setup(() => NEW);
-  expect(await upgrade.work("finish upgrade")?.()).toMatchObject({ level: 2, raised: true });
+  expect(await upgrade.handlers["finish upgrade"]({})).toMatchObject({ level: 2, raised: true });
   expect(proposed).toMatchObject([{ kind: "level" }]);
-  expect(await upgrade.work("finish upgrade")?.()).toMatchObject({ level: 2, raised: false });
+  expect(await upgrade.handlers["finish upgrade"]({})).toMatchObject({ level: 2, raised: false });
   expect(proposed).toHaveLength(1);
 });
 
@@ -53,13 +53,13 @@ it.each([
   "UP-1 UP-2 refuses to raise the level while a member %s, and names it",
   async (_, response, state, text) => {
     const { upgrade, proposed } = await setup(() => response);
-    await expect(upgrade.work("finish upgrade")?.()).rejects.toMatchObject({
+    await expect(upgrade.handlers["finish upgrade"]({})).rejects.toMatchObject({
       code: "CONFLICT",
       message: expect.stringContaining(text),
     });
     expect(proposed).toEqual([]);
-    const status = await upgrade.work("upgrade status")?.();
-    expect(await upgrade.work("upgrade status", { brief: true })?.()).toEqual(NEW);
+    const status = await upgrade.handlers["upgrade status"]({});
+    expect(await upgrade.handlers["upgrade status"]({ brief: true })).toEqual(NEW);
     expect(status).toMatchObject({ level: 1, members: [{ node: "a", state: "ready" }, { state }] });
   },
 );
@@ -70,7 +70,7 @@ it("UP-5 a region waits for the other regions, and follows one that has raised t
     () => NEW,
     () => other,
   );
-  const finish = () => upgrade.work("finish upgrade")?.();
+  const finish = () => upgrade.handlers["finish upgrade"]({});
   await expect(finish()).rejects.toThrow("region us does not answer");
   other = { level: 1, newest: 1 };
   await expect(finish()).rejects.toThrow("region us runs an older version");

@@ -1,7 +1,7 @@
 import type { JsonValue, NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { ReplicationError } from "../errors.js";
-import type { AdminCommand } from "../mode/mode.js";
+import type { AdminCommand, Handler } from "../mode/mode.js";
 import type { Write, WriteResult } from "../mode/tickets.js";
 import {
   type ApplicationRules,
@@ -10,7 +10,6 @@ import {
   type FormatInfo,
   floorOf,
   isBelowFloor,
-  RAISE_VERSION_ACTION,
   toFormat,
   VERSIONS_LEVEL,
 } from "../ports/index.js";
@@ -44,6 +43,8 @@ export interface UpgradeDeps {
     | undefined;
   /** Runs an admin command on every other member and collects the responses. */
   others(command: AdminCommand): Promise<readonly MemberResponse[]>;
+  /** Returns a function that sends a command to the leader, if that is another node. */
+  toLeader?(): ToLeader | undefined;
   readonly neighbours?: LinkedClusters | undefined;
   readonly initial?: Pick<InitialLevel, "isChoosing" | "settle">;
   append(write: Write): void;
@@ -97,45 +98,25 @@ export class Upgrade {
   }
 
   /**
-   * Returns this node's current and highest supported format level to a peer that queries them.
-   * Returns undefined for any other admin action.
+   * UP-2: the node whose client sent a command queries the members itself, because the leader's
+   * release may be too old to know the command. With `brief`, the status is that of this node alone.
    */
-  queryLocal(action: string): JsonValue | undefined {
-    const format = this.#deps.level?.current;
-    return action === FORMAT_QUERY.action && format !== undefined ? { ...format } : undefined;
-  }
+  readonly handlers = {
+    format: () => ({ ...this.#format() }),
+    "upgrade status": async ({ brief }) =>
+      brief === true ? { ...this.#format() } : toStatus(await this.#queryFormats()),
+    "raise version": (_, isFromClient) => {
+      const toLeader = isFromClient ? this.#deps.toLeader?.() : undefined;
+      return toLeader ? this.#raiseAt(toLeader) : this.raiseVersion(true);
+    },
+    "finish upgrade": (_, isFromClient) =>
+      this.#finish(isFromClient ? this.#deps.toLeader?.() : undefined),
+  } satisfies Record<string, Handler>;
 
-  /**
-   * Returns the function that executes an upgrade command on the leader; undefined if `action` is
-   * not an upgrade command.
-   */
-  work(action: string, args?: AdminCommand["args"]): (() => Promise<JsonValue>) | undefined {
-    return this.begin(action, undefined, args);
-  }
-
-  /**
-   * UP-2: returns the function that executes an upgrade command on the node that received it. That
-   * node queries the members itself, because the leader's release may be too old to know the
-   * command.
-   * @param toLeader - sends a command to the leader, if that is another node
-   * @param args - if `args.brief` is set, `upgrade status` reports only this node's format level
-   * and does not query the members
-   * @returns undefined for any other action
-   */
-  begin(
-    action: string,
-    toLeader: ToLeader | undefined,
-    args: AdminCommand["args"] = {},
-  ): (() => Promise<JsonValue>) | undefined {
+  #format(): FormatInfo {
     const format = this.#deps.level?.current;
-    if (action === "upgrade status" && args.brief === true && format !== undefined) {
-      return async () => ({ ...format });
-    }
-    if (action === "upgrade status") return async () => toStatus(await this.#queryFormats());
-    if (action === RAISE_VERSION_ACTION)
-      return () => (toLeader ? this.#raiseAt(toLeader) : this.raiseVersion(true));
-    if (action === FINISH.action) return () => this.#finish(toLeader);
-    return undefined;
+    if (format !== undefined) return format;
+    throw new ReplicationError("CONFLICT", "this state machine has no format levels");
   }
 
   /** UP-5: returns the highest level that all members of this cluster support. */
@@ -217,7 +198,7 @@ export class Upgrade {
   }
 
   async #raiseAt(toLeader: ToLeader): Promise<null> {
-    await toLeader({ action: RAISE_VERSION_ACTION, args: {} });
+    await toLeader({ action: "raise version", args: {} });
     if (!isBelowFloor(this.#deps.level?.current)) return null;
     this.#finishing ??= finishPreviousUpgrade(toLeader).finally(() => {
       this.#finishing = undefined;
@@ -256,10 +237,7 @@ export class Upgrade {
   }
 
   async #queryFormats(timeoutMs: number = LINKED_TIMEOUT_MS): Promise<FormatSurvey> {
-    const format = this.#deps.level?.current;
-    if (format === undefined) {
-      throw new ReplicationError("CONFLICT", "this state machine has no format levels");
-    }
+    const format = this.#format();
     const [responses, linked = []] = await Promise.all([
       this.#deps.others(FORMAT_QUERY),
       timeoutMs > 0 ? this.#deps.neighbours?.(timeoutMs) : undefined,

@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
-import { ADMIN_COMMANDS } from "../../replication/admin/commands.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { spaceShortage } from "../../replication/ports/disk-space.js";
 import { type ReclaimedSpace, StateMachineError } from "../../replication/ports/state-machine.js";
+import { ADMIN_COMMANDS } from "../../replication/requests.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { fileBytes, usedBytes } from "../../state-machine/sqlite-file/file-size.js";
 import type { SqliteHandle } from "../api/types.js";

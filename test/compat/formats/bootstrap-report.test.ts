@@ -1,7 +1,6 @@
 import { expect, it } from "vitest";
 import type { NodeId } from "../../../pkg/base/index.js";
 import {
-  BOOTSTRAP_REPORT_ACTION,
   type BootstrapReport,
   decodeBootstrapReport,
   encodeBootstrapReport,
@@ -19,7 +18,7 @@ const REPORTS: readonly BootstrapReport[] = [
 it("bootstrap reports keep their format", () => {
   const cases = REPORTS.map((one) => [one.state, JSON.stringify(encodeBootstrapReport(one))]);
   expectFixture("bootstrap-report", {
-    action: BOOTSTRAP_REPORT_ACTION,
+    action: "bootstrap report",
     ...Object.fromEntries(cases),
   });
   const stored = readFixture("bootstrap-report");

@@ -76,7 +76,7 @@ it("the small files of a data directory keep their names and bytes", async () =>
 
     const pause = FailoverPause.open({ ...deps, metrics: noMetrics });
     pause.bind({ hold: () => {}, others: async () => [] });
-    await pause.work("pause failover", { for_ms: 1_000 })?.();
+    await pause.handlers["pause failover"]({ for_ms: 1_000 });
 
     const salvage = new SalvageFiles(deps);
     const entry: Entry = { ...position, kind: "command", payload: COMMAND };

@@ -1,4 +1,4 @@
-import type { AdminAction } from "../../../pkg/replication/admin/commands.js";
+import type { AdminAction } from "../../../pkg/replication/requests.js";
 import { Checker } from "./checker.js";
 import { Deployment } from "./deployment.js";
 import { addressOf, type Settings, settingsOf } from "./layout.js";

@@ -1,6 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { sendCommand } from "../../../pkg/replication/admin/admin-rpc.js";
 import { MessageType, type PeerConnection } from "../../../pkg/replication/ports/index.js";
+import { REQUESTS } from "../../../pkg/replication/requests.js";
 import { TcpTransport } from "../../../pkg/transport/tcp/tcp-transport.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import {
@@ -65,7 +66,7 @@ function traceRequests() {
 
 function describeResult(result: unknown): string {
   if (!(result instanceof Error)) return "ok";
-  if (/^mode \w+ (has no|does not support) "/.test(result.message)) return "unknown request";
+  if (/^mode \w+ has no "/.test(result.message)) return "unknown request";
   const { code, details } = Object(result);
   return [code, details?.field].filter(Boolean).join(" ");
 }
@@ -116,6 +117,10 @@ async function recordRouting(start: () => Promise<ConfiguredNodes>, others: stri
   await nodes.run(Promise.all(isolated));
   return lines;
 }
+
+it("the record covers every row of the table", () => {
+  expect(NAMES).toEqual(expect.arrayContaining([...REQUESTS.keys()]));
+});
 
 it.each([
   ["standalone", startStandalone, ""],

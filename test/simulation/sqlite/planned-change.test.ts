@@ -79,6 +79,36 @@ it.for(MODES)("WG-9 %s: it waits 4 s for a transaction, and no longer", async (m
   }
 });
 
+it.for([
+  ["demoteVoter", "leader"],
+  ["demoteVoter", "follower"],
+  ["removeMember", "leader"],
+  ["removeMember", "follower"],
+])("WG-9 %s for the leader, sent to the %s, fails no transaction", async ([method, via]) => {
+  const cluster = await start("raft", 1);
+  const { leader, follower } = cluster;
+  const load = (async () => {
+    await increment(cluster, follower, 2_000);
+    for (let count = 0; count < 5; count += 1) await increment(cluster, follower, 200);
+  })();
+  await cluster.time.advance(100);
+  await cluster.run(Promise.all([load, cluster[via].replicator[method](leader.name)]));
+  expect(cluster.leader.name).not.toBe(leader.name);
+  const { rows } = await cluster.run(follower.connect().execute("SELECT n FROM t"));
+  expect(rows).toEqual([[12n]]);
+});
+
+it("WG-9 the removal of a follower does not wait for a transaction", async () => {
+  const cluster = await start("raft", 1);
+  const { leader, follower, time } = cluster;
+  const transaction = increment(cluster, leader, 3_000);
+  await time.advance(100);
+  const startMs = time.monotonicMs();
+  await cluster.run(leader.replicator.removeMember(follower.name));
+  expect(time.monotonicMs() - startMs).toBeLessThan(1_000);
+  await cluster.run(transaction);
+});
+
 it("WG-9 grants locks again after a change that was refused", async () => {
   const cluster = await start("raft", 1);
   const refused = cluster.leader.replicator.transferLeadership({ target: "nobody" });

@@ -1,9 +1,9 @@
 import type { FastifyInstance } from "fastify";
 import { type JsonValue, stringifyJson } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
-import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/admin/commands.js";
 import { clusterProblems } from "../../../replication/health/cluster.js";
 import { READ_LEVELS } from "../../../replication/replicator.js";
+import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/requests.js";
 import { auditEntry } from "../audit.js";
 import type { AdminContext } from "../context.js";
 import { idempotencyKey } from "../headers.js";

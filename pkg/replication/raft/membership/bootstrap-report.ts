@@ -1,9 +1,6 @@
 import type { JsonValue } from "../../../base/index.js";
 import { type Membership, toMembership } from "../core/membership.js";
 
-/** The admin action by which a node without a membership requests a peer's report. */
-export const BOOTSTRAP_REPORT_ACTION = "bootstrap report";
-
 const STATES = ["empty", "data", "rejoining"] as const;
 
 /** A node's response to the question whether a cluster may be bootstrapped with it. */

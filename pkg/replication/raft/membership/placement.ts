@@ -13,11 +13,6 @@ import {
   placementOf,
 } from "../core/membership.js";
 
-/** The admin action that records a member's settings in the membership. */
-export const PLACE_ACTION = "place member";
-/** The admin action that asks a node for its settings. */
-export const MEMBER_SETTINGS_ACTION = "member settings";
-
 export interface MemberSettings {
   readonly region?: string | undefined;
   readonly learner?: boolean | undefined;
@@ -36,7 +31,7 @@ export async function requestMemberSettings(
   connection: PeerConnection,
   timeoutMs: number,
 ): Promise<MemberSettings | undefined> {
-  const command = { action: MEMBER_SETTINGS_ACTION, args: {} };
+  const command = { action: "member settings", args: {} } as const;
   const response = await callAdminCommand(connection.address, command, (message) =>
     connection.call(message, { timeoutMs }),
   );
@@ -72,7 +67,7 @@ export class PlacementAnnouncer {
     const recorded = allMembers(membership()).find(({ id }) => id === self);
     if (recorded === undefined || isSamePlacement(recorded, toPlacement(settings))) return;
     const args = { node_id: self, ...encodeMemberSettings(settings) };
-    sendCommand({ action: PLACE_ACTION, args }, () => {
+    sendCommand({ action: "place member", args }, () => {
       this.#nextMs = nowMs + RETRY_MS;
     });
   }

@@ -1,12 +1,8 @@
 import type { NodeId } from "../../../base/index.js";
 import { ReplicationError } from "../../errors.js";
 import type { Health } from "../../health-types.js";
-import type { AdminResult } from "../../mode/mode.js";
-import {
-  BOOTSTRAP_REPORT_ACTION,
-  type BootstrapReport,
-  decodeBootstrapReport,
-} from "./bootstrap-report.js";
+import type { AdminCommand, AdminResult } from "../../mode/mode.js";
+import { type BootstrapReport, decodeBootstrapReport } from "./bootstrap-report.js";
 
 /** A node to ask. Its id is known if it is an initial member. */
 export interface Seed {
@@ -33,7 +29,7 @@ export interface SeedFailure {
 /** Asks one node what it holds. Discovery, a restore at start and `doctor` all use this. */
 export async function surveySeed(
   seed: Seed,
-  call: (action: string) => Promise<AdminResult>,
+  call: (action: AdminCommand["action"]) => Promise<AdminResult>,
 ): Promise<SeedResponse | SeedFailure> {
   const described = await call("describe");
   if (described instanceof ReplicationError)
@@ -41,7 +37,7 @@ export async function surveySeed(
   const health = described as unknown as Health | null;
   if (!Array.isArray(health?.peers)) return { seed, error: `${seed.address} is not a member` };
   if (health.leaderId !== null || health.mode === "ha_standby") return { seed, health };
-  const report = await call(BOOTSTRAP_REPORT_ACTION);
+  const report = await call("bootstrap report");
   if (report instanceof ReplicationError) return { seed, error: report.message };
   return { seed, health, report: decodeBootstrapReport(report) };
 }

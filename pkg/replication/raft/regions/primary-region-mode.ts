@@ -1,11 +1,17 @@
 import { type JsonValue, parseRegionId } from "../../../base/index.js";
 import { sh } from "../../../base/shell.js";
 import { noMetrics } from "../../../runtime/index.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../../admin/commands.js";
 import { ReplicationError } from "../../errors.js";
 import { RegionMetrics } from "../../health/region-metrics.js";
-import type { AdminCommand, AdminTask, ModeHealth, SettleAdminCommand } from "../../mode/mode.js";
+import type {
+  AdminCommand,
+  AdminResult,
+  AdminTimeout,
+  Handler,
+  ModeHealth,
+} from "../../mode/mode.js";
 import { termAt } from "../../progress/index.js";
+import { REQUESTS } from "../../requests.js";
 import { findVoter, primaryRegionOf } from "../core/membership.js";
 import { membershipOf } from "../core/turn.js";
 import { RaftMode } from "../mode.js";
@@ -34,17 +40,12 @@ export class PrimaryRegionMode extends RaftMode {
   }
 
   /** A switchover defaults to this node's region, and returns when the new leader has taken over. */
-  protected override routeCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    if (command.action !== "promote region") {
-      super.routeCommand(command, settle);
-      return;
-    }
+  override async administer(command: AdminCommand, timeout: AdminTimeout): Promise<AdminResult> {
+    if (command.action !== "promote region") return super.administer(command, timeout);
     const region = command.args.region ?? this.#region;
-    super.routeCommand({ ...command, args: { region } }, (result) => {
-      const isPending = (): boolean =>
-        !(result instanceof ReplicationError) && !this.#leads(region);
-      void this.waitForSuccessor(isPending).then(() => settle(result));
-    });
+    const result = await super.administer({ ...command, args: { region } }, timeout);
+    await this.waitForSuccessor(() => !(result instanceof ReplicationError || this.#leads(region)));
+    return result;
   }
 
   /** True if the leader is in this region, and has committed an entry of its term. */
@@ -55,35 +56,27 @@ export class PrimaryRegionMode extends RaftMode {
     return findVoter(membershipOf(state), leader)?.region === region;
   }
 
-  protected override taskOf(command: AdminCommand): AdminTask | undefined {
-    if (command.action === "region status") return () => this.#status(command);
-    return super.taskOf(command);
+  protected override handlers() {
+    const ofRegions = [...REQUESTS].filter(([, { modes }]) => modes.join() === "multi_region");
+    return {
+      ...Object.fromEntries(ofRegions.map(([name]) => [name, () => needsActiveActive(name)])),
+      ...super.handlers(),
+      "region status": (args) => this.#status(args),
+      "promote region": ({ region }) => this.#switchOver(toRegion(region)),
+      "give up region": ({ region }) =>
+        this.commands.change({ kind: "remove_region", region: toRegion(region) }),
+    } satisfies Record<string, Handler>;
   }
 
   /** Reports the leader's view. Just after a switchover, a request can still reach the former leader. */
-  async #status(command: AdminCommand): Promise<JsonValue> {
-    await this.waitForSuccessor(() => Boolean(this.host.state().lead?.transfer));
+  async #status(args: AdminCommand["args"]): Promise<AdminResult> {
+    await this.transferEnded();
     const { leader, lead } = this.host.state();
     if (leader === null || lead !== null) return regionStatus(this.host.health());
-    const result = await this.admin.at(leader, command);
-    if (result instanceof ReplicationError) throw result;
-    return result;
+    return this.admin.at(leader, { action: "region status", args });
   }
 
-  protected override submitCommand(command: AdminCommand, settle: SettleAdminCommand): void {
-    const { action, args } = command;
-    if (action === "promote region") this.#switchOver(toRegion(args.region), settle);
-    else if (action === "give up region") {
-      const change = { kind: "remove_region", region: toRegion(args.region) } as const;
-      this.commands.begin({ kind: "change_members", change }, settle);
-    } else if (ADMIN_COMMANDS[action as AdminAction]?.modes?.join() === "multi_region") {
-      const message = `"${action}" applies to active-active regions; with cluster.primary_region, all regions share one log`;
-      const hint = "use the commands of a Raft cluster: nornicctl member add, verify and rejoin";
-      throw new ReplicationError("CONFLICT", message, { hint });
-    } else super.submitCommand(command, settle);
-  }
-
-  #switchOver(region: string, settle: SettleAdminCommand): void {
+  async #switchOver(region: string): Promise<AdminResult> {
     const state = this.host.state();
     const was = primaryRegionOf(membershipOf(state)) ?? null;
     if (state.leader === null && was !== null && was !== region) {
@@ -92,12 +85,10 @@ export class PrimaryRegionMode extends RaftMode {
       throw new ReplicationError("NO_LEADER", message, { hint });
     }
     const since = { index: state.hard.commit, round: state.round };
-    const change = { kind: "promote_region", region, since } as const;
-    this.commands.begin({ kind: "change_members", change }, (result) => {
-      if (result instanceof ReplicationError) return settle(result);
-      const epoch: number = Object(result).index;
-      settle({ promoted: region, primary_region: region, epoch, was, missing: [] });
-    });
+    const result = await this.commands.change({ kind: "promote_region", region, since });
+    if (result instanceof ReplicationError) return result;
+    const epoch: number = Object(result).index;
+    return { promoted: region, primary_region: region, epoch, was, missing: [] };
   }
 
   protected override onSlowTick(nowMs: number): void {
@@ -107,6 +98,12 @@ export class PrimaryRegionMode extends RaftMode {
     this.#metrics.forget();
     if (this.host.view().isLeader) this.#metrics.measure(this.health().regions ?? []);
   }
+}
+
+function needsActiveActive(action: string): ReplicationError {
+  const message = `"${action}" applies to active-active regions; with cluster.primary_region, all regions share one log`;
+  const hint = "use the commands of a Raft cluster: nornicctl member add, verify and rejoin";
+  return new ReplicationError("CONFLICT", message, { hint });
 }
 
 function toRegion(value: JsonValue | undefined): string {
