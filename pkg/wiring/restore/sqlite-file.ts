@@ -58,7 +58,7 @@ export async function restorePlainFiles(
     try {
       if (directory !== undefined) {
         const stage = stageFor(directory);
-        const { extractFiles } = await import("../../files/extract.js");
+        const { extractFiles } = await import("../../files/disk/extract.js");
         await extractFiles(connection, stage, onProgress);
         moveIntoPlace(stage, directory);
       }

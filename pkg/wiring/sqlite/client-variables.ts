@@ -1,5 +1,7 @@
 /** The variables by which `run` makes a command a client of its node. Children inherit them. */
 
+import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.js";
+
 /** Both paths are absolute. */
 export interface NodeLocation {
   readonly dataDir: string;
@@ -7,15 +9,12 @@ export interface NodeLocation {
   readonly file: string;
 }
 
-/** Set if the node replicates files, wherever that setting comes from. */
-export const FILES_VARIABLE = "NORNIC_NODE_HAS_FILES";
-
 export function clientVariables(
   { dataDir, file }: NodeLocation,
   files: { readonly listed: readonly string[] } | undefined,
 ): Record<string, string> {
   const variables = { NORNIC_NODE_DIR: dataDir, NORNIC_NODE_FILE: file };
-  return files?.listed.length ? { ...variables, [FILES_VARIABLE]: "1" } : variables;
+  return files?.listed.length ? { ...variables, [FILES_VARIABLE]: writerMark(dataDir) } : variables;
 }
 
 /** @returns undefined unless this process runs under `run` */

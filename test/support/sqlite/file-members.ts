@@ -3,7 +3,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import { FileMember } from "../../../pkg/files/member.js";
+import { FileMember } from "../../../pkg/files/thread/member.js";
 import { FILES_LEVEL } from "../../../pkg/sqlite/format/files.js";
 import { Entries } from "../../contract/entries.js";
 import { scratchDirectory } from "./cluster.js";

@@ -1,8 +1,8 @@
 /** The files of the application that `run` supervises, beside its database. */
 
 import { ListedPaths } from "../../../files/listed-paths.js";
-import type { FileService } from "../../../files/service.js";
-import { UnlistedFiles } from "../../../files/unlisted.js";
+import type { FileService } from "../../../files/node/service.js";
+import { UnlistedFiles } from "../../../files/node/unlisted.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
 import { reportStateProblems } from "../../../replication/client/state-problems.js";
 import type { Logger } from "../../../runtime/index.js";
@@ -64,7 +64,7 @@ export class ApplicationFiles {
     const { replicator } = node;
     const unlisted = new UnlistedFiles(settings, logger);
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
-    const { FileService } = await import("../../../files/service.js");
+    const { FileService } = await import("../../../files/node/service.js");
     const { sender } = node.connectionDeps;
     const pids = (): number[] => clients.list().map(({ pid }) => pid);
     const service = await FileService.open({

@@ -6,7 +6,7 @@ import type { AdminContext } from "../../../admin/http/context.js";
 import { sendJson } from "../../../admin/http/response.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
-import type { FileService } from "../../../files/service.js";
+import type { FileService } from "../../../files/node/service.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { invalid } from "../../../sqlite/errors.js";
 import { applicationFilesOf } from "./application-files.js";

@@ -1,5 +1,5 @@
 import { markFinishedStreams } from "../../../../runtime/node/finished-streams.js";
-import { FILES_VARIABLE } from "../../client-variables.js";
+import { FILES_VARIABLE } from "../../../../runtime/node/writer-mark.js";
 
 /** Only a node that replicates files reads the marks. */
 export function markStreamsForFiles(): void {

@@ -1,5 +1,5 @@
 import { constants, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { FINISHED_FLAGS } from "../runtime/node/finished-streams.js";
+import { FINISHED_FLAGS } from "../../runtime/node/finished-streams.js";
 
 const WRITE_FLAGS = constants.O_WRONLY | constants.O_RDWR;
 

@@ -2,28 +2,33 @@
 
 import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { messageOf } from "../base/message-of.js";
-import { replicatedFilesDirectory, setAsideFilesDirectory } from "../data-dir/layout.js";
-import { isDiskRefusal } from "../replication/core/disk-conditions.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { Cancel } from "../runtime/index.js";
-import { nextTurn, repeatInBackground, systemClock, systemTimers } from "../runtime/node/time.js";
+import { messageOf } from "../../base/message-of.js";
+import { replicatedFilesDirectory, setAsideFilesDirectory } from "../../data-dir/layout.js";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Cancel } from "../../runtime/index.js";
+import {
+  nextTurn,
+  repeatInBackground,
+  systemClock,
+  systemTimers,
+} from "../../runtime/node/time.js";
+import type { Phase } from "../core/view.js";
+import { type Pause, statOf } from "../disk/read-disk.js";
+import { SetAside } from "../disk/set-aside.js";
+import { FILE_LIMITS } from "../limits.js";
+import { ListedPaths } from "../listed-paths.js";
+import type { Fault, FilesHost, FilesSetup, MemberStatus } from "../protocol.js";
+import { randomName } from "../random-name.js";
 import { Changes, keyOf, statIfReadable } from "./changes.js";
-import type { Phase } from "./core/view.js";
-import { FILE_LIMITS } from "./limits.js";
-import { ListedPaths } from "./listed-paths.js";
 import { type ListedFile, listLogged, listSetAside, type SetAsideEntry } from "./listing.js";
 import { PowerLoss } from "./power-loss.js";
-import type { Fault, FilesHost, FilesSetup, MemberStatus } from "./protocol.js";
 import { publishSet } from "./publish-set.js";
 import { Publisher } from "./publisher.js";
-import { randomName } from "./random-name.js";
-import { type Pause, statOf } from "./read-disk.js";
 import { nameOf, type Place, Reconciler, type Result } from "./reconciler.js";
 import { FileRecord } from "./record.js";
 import { ReplicaAccess } from "./replica-access.js";
 import { ABSENT, Root } from "./root.js";
-import { SetAside } from "./set-aside.js";
 import { type Urgent, WorkQueue } from "./work-queue.js";
 
 const ATTEMPTS_MAX = 3;

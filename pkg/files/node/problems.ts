@@ -1,9 +1,9 @@
-import { sh } from "../base/shell.js";
-import { problemIf } from "../replication/catalogue.js";
-import type { HealthProblem } from "../replication/problem.js";
-import { FILE_LIMITS } from "./limits.js";
-import type { FileSettings } from "./listed-paths.js";
-import type { Fault, MemberStatus } from "./protocol.js";
+import { sh } from "../../base/shell.js";
+import { problemIf } from "../../replication/catalogue.js";
+import type { HealthProblem } from "../../replication/problem.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { FileSettings } from "../listed-paths.js";
+import type { Fault, MemberStatus } from "../protocol.js";
 
 /** The response of `GET /admin/files`. */
 export interface FilesStatus extends MemberStatus {

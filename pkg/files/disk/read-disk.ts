@@ -11,12 +11,12 @@ import {
   rmSync,
   type Stats,
 } from "node:fs";
-import { codeOf } from "../runtime/node/system-error.js";
-import { systemClock } from "../runtime/node/time.js";
-import { sqliteCodeOf } from "../sqlite/errors.js";
-import { connect } from "../sqlite/file/connection.js";
-import { FILE_CHUNK_BYTES, type FileContent } from "../sqlite/format/files.js";
-import { FILE_LIMITS } from "./limits.js";
+import { codeOf } from "../../runtime/node/system-error.js";
+import { systemClock } from "../../runtime/node/time.js";
+import { sqliteCodeOf } from "../../sqlite/errors.js";
+import { connect } from "../../sqlite/file/connection.js";
+import { FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
+import { FILE_LIMITS } from "../limits.js";
 
 export const SIDE_FILES = ["-wal", "-shm", "-journal"] as const;
 const SQLITE_HEADER = "SQLite format 3\0";

@@ -1,25 +1,25 @@
 /** In the node's thread: decides the phase of the files from the leadership, and sends their entries. */
 
 import { existsSync } from "node:fs";
-import { type Deferred, deferred } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import type { FloorGate } from "../replication/client/floor-gate.js";
-import type { AnyReplicator } from "../replication/client/index.js";
-import { reportStateProblems } from "../replication/client/state-problems.js";
-import { ReplicationError } from "../replication/errors.js";
-import { type Cancel, delay, type Logger } from "../runtime/index.js";
-import { repeatInBackground, systemTimers } from "../runtime/node/time.js";
-import type { FilesEntry } from "../sqlite/format/files.js";
-import type { SqliteMachine } from "../sqlite/replica/machine.js";
-import type { Sender } from "../sqlite/session/sender.js";
-import { FILE_LIMITS } from "./limits.js";
-import type { FileSettings } from "./listed-paths.js";
-import type { ListedFile, SetAsideEntry } from "./listing.js";
+import { type Deferred, deferred } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
+import type { FloorGate } from "../../replication/client/floor-gate.js";
+import type { AnyReplicator } from "../../replication/client/index.js";
+import { reportStateProblems } from "../../replication/client/state-problems.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { type Cancel, delay, type Logger } from "../../runtime/index.js";
+import { repeatInBackground, systemTimers } from "../../runtime/node/time.js";
+import type { FilesEntry } from "../../sqlite/format/files.js";
+import type { SqliteMachine } from "../../sqlite/replica/machine.js";
+import type { Sender } from "../../sqlite/session/sender.js";
+import { isDatabase, statOf } from "../disk/read-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { FileSettings } from "../listed-paths.js";
+import type { MemberStatus, SendOptions } from "../protocol.js";
+import type { ListedFile, SetAsideEntry } from "../thread/listing.js";
+import { type FilesThread, startFilesThread } from "../thread/start-thread.js";
 import { type FilesStatus, problemsOf } from "./problems.js";
-import type { MemberStatus, SendOptions } from "./protocol.js";
-import { isDatabase, statOf } from "./read-disk.js";
 import { Seeding } from "./seeding.js";
-import { type FilesThread, startFilesThread } from "./thread.js";
 
 /** How long `synchronize` waits for a leader. */
 const LEADER_WAIT_MS = 15_000;
@@ -96,7 +96,7 @@ export class FileService {
       throw error;
     });
     sender.beforeCommit = () =>
-      service.#state.name === "publishing" ? calls.call("barrier", [deps.pids()]) : undefined;
+      service.#state.name === "publishing" ? service.barrier() : undefined;
     reportStateProblems(replicator, () => problemsOf(service.status, settings));
     return service;
   }
@@ -125,6 +125,11 @@ export class FileService {
     await this.#activate(term, signal).catch((error: unknown) => {
       throw new Error(`its files are not ready: ${messageOf(error)}`, { cause: error });
     });
+  }
+
+  /** Resolves when every earlier change is committed, and rejects if it cannot be. */
+  barrier(): Promise<void> {
+    return this.#thread.calls.call("barrier", [this.#deps.pids()]);
   }
 
   onInstanceStarted(): void {

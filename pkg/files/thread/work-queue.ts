@@ -1,4 +1,4 @@
-import { type Deferred, deferred } from "../base/index.js";
+import { type Deferred, deferred } from "../../base/index.js";
 
 /** A commit waits for the urgent paths that were known when it passed the barrier. */
 export interface Urgent {

@@ -2,18 +2,14 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { lowDiskReason } from "../replication/core/disk-conditions.js";
-import { ReplicationError } from "../replication/errors.js";
-import { codeOf } from "../runtime/node/system-error.js";
-import { freeBytes } from "../runtime/node/volume.js";
-import type { LoggedFile, LoggedFiles } from "../sqlite/file/file-tables.js";
-import type { FileContent, FilePath } from "../sqlite/format/files.js";
-import { planPath, type Step } from "./core/plan.js";
-import type { Content, Phase, Version } from "./core/view.js";
-import { FILE_LIMITS } from "./limits.js";
-import type { PowerLoss } from "./power-loss.js";
-import type { Fault, FilesHost, Transfer } from "./protocol.js";
-import type { Publisher } from "./publisher.js";
+import { lowDiskReason } from "../../replication/core/disk-conditions.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { codeOf } from "../../runtime/node/system-error.js";
+import { freeBytes } from "../../runtime/node/volume.js";
+import type { LoggedFile, LoggedFiles } from "../../sqlite/file/file-tables.js";
+import type { FileContent, FilePath } from "../../sqlite/format/files.js";
+import { planPath, type Step } from "../core/plan.js";
+import type { Content, Phase, Version } from "../core/view.js";
 import {
   ChangedMeanwhile,
   type Found,
@@ -24,11 +20,8 @@ import {
   type Stamp,
   stampOf,
   statOf,
-} from "./read-disk.js";
-import type { FileRecord, RecordedFile } from "./record.js";
-import type { ReplicaAccess } from "./replica-access.js";
-import type { Root } from "./root.js";
-import type { SetAside } from "./set-aside.js";
+} from "../disk/read-disk.js";
+import type { SetAside } from "../disk/set-aside.js";
 import {
   type ChunkSource,
   createParents,
@@ -36,7 +29,14 @@ import {
   removeContent,
   setAttributes,
   writeContent,
-} from "./write-disk.js";
+} from "../disk/write-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { Fault, FilesHost, Transfer } from "../protocol.js";
+import type { PowerLoss } from "./power-loss.js";
+import type { Publisher } from "./publisher.js";
+import type { FileRecord, RecordedFile } from "./record.js";
+import type { ReplicaAccess } from "./replica-access.js";
+import type { Root } from "./root.js";
 
 export interface Place extends FilePath {
   readonly listed: Root;

@@ -1,8 +1,8 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
-import type { Connection } from "../sqlite/file/connection.js";
-import { LoggedFiles } from "../sqlite/file/file-tables.js";
-import { nameOf, visibleFile } from "./reconciler.js";
+import type { Connection } from "../../sqlite/file/connection.js";
+import { LoggedFiles } from "../../sqlite/file/file-tables.js";
+import { nameOf, visibleFile } from "../thread/reconciler.js";
 import { rootIn } from "./set-aside.js";
 import { createParents, writeContent } from "./write-disk.js";
 

@@ -12,8 +12,8 @@ import {
   watch,
   writeSync,
 } from "node:fs";
-import { systemTimers } from "../runtime/node/time.js";
-import { FILE_LIMITS } from "./limits.js";
+import { systemTimers } from "../../runtime/node/time.js";
+import { FILE_LIMITS } from "../limits.js";
 
 /** Other systems deliver events late, or out of order. */
 const HAS_ORDERED_EVENTS = process.platform === "linux";

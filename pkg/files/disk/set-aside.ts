@@ -5,10 +5,10 @@
 
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { syncDirectoryNow, syncFileNow } from "../runtime/node/sync-path.js";
-import { codeOf } from "../runtime/node/system-error.js";
-import { systemClock } from "../runtime/node/time.js";
-import type { FileContent, FilePath } from "../sqlite/format/files.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import { codeOf } from "../../runtime/node/system-error.js";
+import { systemClock } from "../../runtime/node/time.js";
+import type { FileContent, FilePath } from "../../sqlite/format/files.js";
 import { databaseOf, SIDE_FILES, statOf } from "./read-disk.js";
 import { type ChunkSource, createParents, writeContent } from "./write-disk.js";
 

@@ -1,7 +1,7 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { connectCalls, serveCalls } from "../threads/thread-calls.js";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
+import type { FilesHost } from "../protocol.js";
 import { fileHandlers } from "./handlers.js";
-import type { FilesHost } from "./protocol.js";
 
 const { port, hostPort } = workerData as Record<"port" | "hostPort", MessagePort>;
 const host = connectCalls<FilesHost>(hostPort);

@@ -1,15 +1,15 @@
-import { isDiskRefusal } from "../replication/core/disk-conditions.js";
-import { delay } from "../runtime/index.js";
-import { systemTimers } from "../runtime/node/time.js";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { delay } from "../../runtime/index.js";
+import { systemTimers } from "../../runtime/node/time.js";
 import {
   chunksOf,
   FILE_CHUNK_BYTES,
   type FileChange,
   type FilesEntry,
-} from "../sqlite/format/files.js";
-import { FILE_LIMITS } from "./limits.js";
-import type { FilesHost } from "./protocol.js";
-import { ChangedMeanwhile, hashOf, type Pause, readChunk } from "./read-disk.js";
+} from "../../sqlite/format/files.js";
+import { ChangedMeanwhile, hashOf, type Pause, readChunk } from "../disk/read-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { FilesHost } from "../protocol.js";
 import type { ReplicaAccess } from "./replica-access.js";
 
 export interface PublisherDeps {

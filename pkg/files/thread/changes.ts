@@ -2,21 +2,21 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { codeOf } from "../runtime/node/system-error.js";
-import { systemClock } from "../runtime/node/time.js";
-import type { FilePath } from "../sqlite/format/files.js";
-import { FILE_LIMITS } from "./limits.js";
-import type { ListedPaths } from "./listed-paths.js";
+import { codeOf } from "../../runtime/node/system-error.js";
+import { systemClock } from "../../runtime/node/time.js";
+import type { FilePath } from "../../sqlite/format/files.js";
+import { databaseOf, isDatabase, type Pause, statOf } from "../disk/read-disk.js";
+import { isReachable, TEMPORARY_PREFIX } from "../disk/write-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { ListedPaths } from "../listed-paths.js";
+import type { Fault } from "../protocol.js";
 import { OpenFiles } from "./open-files.js";
-import type { Fault } from "./protocol.js";
-import { databaseOf, isDatabase, type Pause, statOf } from "./read-disk.js";
 import { nameOf, type Place, type Reconciler } from "./reconciler.js";
 import type { FileRecord } from "./record.js";
 import type { ReplicaAccess } from "./replica-access.js";
 import type { Root } from "./root.js";
 import { Watcher } from "./watcher.js";
 import type { Urgent, WorkQueue } from "./work-queue.js";
-import { isReachable, TEMPORARY_PREFIX } from "./write-disk.js";
 
 const ENTRIES_PER_PAUSE = 200;
 const WATCH_LIMIT = "the system's limit of watches is reached: raise fs.inotify.max_user_watches";

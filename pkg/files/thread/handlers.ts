@@ -1,5 +1,5 @@
+import type { FilesHost, FilesSetup } from "../protocol.js";
 import { FileMember } from "./member.js";
-import type { FilesHost, FilesSetup } from "./protocol.js";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
 

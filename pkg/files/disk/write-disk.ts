@@ -14,10 +14,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
-import { systemError } from "../runtime/node/system-error.js";
-import { chunksOf, type FileContent } from "../sqlite/format/files.js";
-import { OWN_PREFIX } from "./listed-paths.js";
-import { randomName } from "./random-name.js";
+import { systemError } from "../../runtime/node/system-error.js";
+import { chunksOf, type FileContent } from "../../sqlite/format/files.js";
+import { OWN_PREFIX } from "../listed-paths.js";
+import { randomName } from "../random-name.js";
 import { ChangedMeanwhile, hashOf, SIDE_FILES, statOf } from "./read-disk.js";
 
 export const TEMPORARY_PREFIX = `${OWN_PREFIX}part-`;

@@ -1,9 +1,9 @@
 import path from "node:path";
-import type { LoggedFiles } from "../sqlite/file/file-tables.js";
-import type { FileContent } from "../sqlite/format/files.js";
-import { statOf } from "./read-disk.js";
+import type { LoggedFiles } from "../../sqlite/file/file-tables.js";
+import type { FileContent } from "../../sqlite/format/files.js";
+import { statOf } from "../disk/read-disk.js";
+import { filesIn, type SetAside } from "../disk/set-aside.js";
 import { nameOf, visibleFile } from "./reconciler.js";
-import { filesIn, type SetAside } from "./set-aside.js";
 
 export interface ListedFile extends Pick<FileContent, "kind" | "size" | "mode" | "mtimeMs"> {
   readonly path: string;

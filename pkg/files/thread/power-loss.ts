@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { systemClock } from "../runtime/node/time.js";
+import { systemClock } from "../../runtime/node/time.js";
 import type { FileRecord } from "./record.js";
 
 /** Longer than the kernel keeps a written page only in memory. */

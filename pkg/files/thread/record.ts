@@ -1,9 +1,9 @@
 /** What this member last wrote or published, by which it tells a local change from an old version. */
 
 import { rmSync } from "node:fs";
-import { sqliteCodeOf } from "../sqlite/errors.js";
-import { type Connection, connect, type Statement } from "../sqlite/file/connection.js";
-import type { FileContent, FilePath } from "../sqlite/format/files.js";
+import { sqliteCodeOf } from "../../sqlite/errors.js";
+import { type Connection, connect, type Statement } from "../../sqlite/file/connection.js";
+import type { FileContent, FilePath } from "../../sqlite/format/files.js";
 
 export interface RecordedFile {
   readonly index: number;

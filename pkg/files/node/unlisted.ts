@@ -3,16 +3,16 @@
 import { fstatSync, readFileSync } from "node:fs";
 import { lstat, mkdir, opendir, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { sh } from "../base/shell.js";
-import { replicatedFilesDirectory } from "../data-dir/layout.js";
-import { problemIf } from "../replication/catalogue.js";
-import type { HealthProblem } from "../replication/problem.js";
-import type { Cancel, Logger } from "../runtime/index.js";
-import { canonicalPath } from "../runtime/node/canonical-path.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { FILE_LIMITS } from "./limits.js";
-import { type FileSettings, isInside, ListedPaths } from "./listed-paths.js";
-import { SIDE_FILES } from "./read-disk.js";
+import { sh } from "../../base/shell.js";
+import { replicatedFilesDirectory } from "../../data-dir/layout.js";
+import { problemIf } from "../../replication/catalogue.js";
+import type { HealthProblem } from "../../replication/problem.js";
+import type { Cancel, Logger } from "../../runtime/index.js";
+import { canonicalPath } from "../../runtime/node/canonical-path.js";
+import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import { SIDE_FILES } from "../disk/read-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import { type FileSettings, isInside, ListedPaths } from "../listed-paths.js";
 
 /** Version control, caches, and the system's directories below a working directory of `/`. */
 const SKIPPED = /\/\.(git|cache)$|^\/(proc|sys|dev|run|tmp)$/;

@@ -1,6 +1,6 @@
-import { type Connection, connect } from "../sqlite/file/connection.js";
-import { LoggedFiles } from "../sqlite/file/file-tables.js";
-import type { FilesHost } from "./protocol.js";
+import { type Connection, connect } from "../../sqlite/file/connection.js";
+import { LoggedFiles } from "../../sqlite/file/file-tables.js";
+import type { FilesHost } from "../protocol.js";
 
 /** This thread's connection to the replica, which a snapshot or an import can replace. */
 export class ReplicaAccess {

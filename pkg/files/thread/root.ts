@@ -1,9 +1,9 @@
 import { closeSync, openSync, type Stats } from "node:fs";
 import path from "node:path";
-import type { FileLock } from "../runtime/index.js";
-import { takeKernelLock } from "../runtime/node/kernel-lock.js";
-import { type ListedPath, OWN_PREFIX } from "./listed-paths.js";
-import { statOf } from "./read-disk.js";
+import type { FileLock } from "../../runtime/index.js";
+import { takeKernelLock } from "../../runtime/node/kernel-lock.js";
+import { statOf } from "../disk/read-disk.js";
+import { type ListedPath, OWN_PREFIX } from "../listed-paths.js";
 
 export const ABSENT = "absent";
 

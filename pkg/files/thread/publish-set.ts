@@ -1,13 +1,13 @@
 import { rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { ReplicationError } from "../replication/errors.js";
-import { nextTurn as pause } from "../runtime/node/time.js";
-import type { FilePath } from "../sqlite/format/files.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { nextTurn as pause } from "../../runtime/node/time.js";
+import type { FilePath } from "../../sqlite/format/files.js";
+import { databaseOf, readContent, statOf } from "../disk/read-disk.js";
+import { filesIn, type SetAside, type SetAsideFile } from "../disk/set-aside.js";
 import type { Outcome, Publisher } from "./publisher.js";
-import { databaseOf, readContent, statOf } from "./read-disk.js";
 import { nameOf, type Place, type Reconciler } from "./reconciler.js";
 import type { ReplicaAccess } from "./replica-access.js";
-import { filesIn, type SetAside, type SetAsideFile } from "./set-aside.js";
 
 export interface PublishDeps {
   readonly replica: ReplicaAccess;
