@@ -396,7 +396,7 @@ function addTransactionCommands(program: Command, { online }: Actions): void {
     .action(online((client, { all }: { all?: boolean }) => transactionList(client, all === true)));
   const descriptions = {
     cancel: "cancels the running statement of a transaction",
-    terminate: "rolls back a transaction, and closes its SQL connection",
+    terminate: "rolls back what a transaction has not committed, and closes its SQL connection",
   } as const;
   for (const action of ["cancel", "terminate"] as const) {
     transactions

@@ -19,8 +19,10 @@ interface ListedStream {
 /** What an operator sees of a stream. */
 export interface Activity {
   readonly stream: ListedStream;
-  /** Assigned when the stream is first listed. */
-  id?: string;
+  /** Assigned by a listing. Each transaction, and each pause between two, has its own. */
+  id?: string | undefined;
+  /** The start of the latest transaction or autocommit statement. */
+  beganAtMs?: number;
   statement: string;
   isRunning: boolean;
   changedAtMs: number;
@@ -76,11 +78,16 @@ export class OpenStreams {
         : sql;
     activity.isRunning = true;
     activity.changedAtMs = clock.wallMs();
+    if (activity.stream.isAutocommit) {
+      activity.id = undefined;
+      activity.beganAtMs = activity.changedAtMs;
+    }
     try {
       const result = await run();
       if (!("error" in result)) outcome = "ok";
       return result;
     } finally {
+      if (activity.stream.isAutocommit) activity.id = undefined;
       activity.isRunning = false;
       activity.changedAtMs = clock.wallMs();
       this.#record(activity, clock.monotonicMs() - startMs, outcome);

@@ -30,7 +30,7 @@ function row(one: Json): readonly string[] {
     show(one.protocol),
     show(one.user),
     one.waiting === true ? "waiting" : show(one.state),
-    show(one.state_changed_at),
+    show(one.transaction_started_at ?? one.state_changed_at),
     blockers || "-",
     text.length > STATEMENT_CHARS_MAX ? `${text.slice(0, STATEMENT_CHARS_MAX - 1)}…` : text,
   ].map((cell) => printable(cell));

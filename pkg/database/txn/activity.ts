@@ -15,12 +15,15 @@ export interface SessionClient {
 
 /** A session in the registry. Times are milliseconds since 1970. */
 export interface Activity extends SessionClient {
-  /** Unique in the cluster while the session exists. */
+  /** Unique in the cluster. That of a SQL connection changes with each of its transactions. */
   readonly id: string;
+  /** Never changes, so it labels session-level locks, and signals a busy connection. 0.9.0 omits it. */
+  readonly sessionId?: string;
   readonly state: "active" | "idle" | "idle in transaction";
   /** The running statement, or the last one. Parameter values are never recorded. */
   readonly statement: string;
   readonly startedMs: number;
+  /** Includes an autocommit statement, with all of its batches. */
   readonly transactionStartedMs: number | null;
   readonly statementStartedMs: number | null;
   readonly stateChangedMs: number;
@@ -48,7 +51,7 @@ export interface Listing<Entry = ListedActivity> {
 }
 
 export interface Signal {
-  /** A session id, or the process id of a SQL connection. */
+  /** An `id`, a `sessionId`, or the process id of a SQL connection. */
   readonly target: string | number;
   readonly action: "cancel" | "terminate";
   readonly viewer: Viewer;

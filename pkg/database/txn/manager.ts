@@ -55,7 +55,8 @@ export class TransactionManager {
   readonly #floor: FloorGate;
   readonly #lease: Lease;
   readonly #unsubscribe: () => void;
-  #sessions = 0;
+  readonly #newId = (): string => `${this.#deps.nodeId}-transaction-${++this.#ids}`;
+  #ids = 0;
   #term = 0;
 
   constructor(deps: TransactionManagerDeps) {
@@ -76,12 +77,12 @@ export class TransactionManager {
   }
 
   openSession(options: SessionOptions): Session {
-    const { nodeId, clock, timers, statementTimeoutMs = 0 } = this.#deps;
-    this.#sessions += 1;
+    const { clock, timers, statementTimeoutMs = 0 } = this.#deps;
     return new Session(
       {
-        id: `${nodeId}-transaction-${this.#sessions}`,
-        number: this.#sessions,
+        id: this.#newId(),
+        number: this.#ids,
+        newId: this.#newId,
         lease: this.#lease,
         registry: this.registry,
         clock,

@@ -20,6 +20,7 @@ import type { LockWait } from "./protocol.js";
 import { nodeOfSession, RemoteSessions } from "./remote-sessions.js";
 
 export interface RegisteredSession {
+  readonly id: string;
   describe(): Activity;
   cancel(reason: "user"): void;
   terminate(reason: "user"): void;
@@ -89,8 +90,11 @@ export class Registry {
   /** TX-9: the sessions that the viewer may see. This node's come first, each node's oldest first. */
   async list(viewer: Viewer): Promise<Listing> {
     const [lockWaits, remote] = await Promise.all([this.#deps.waits(), this.#remote?.list(viewer)]);
-    const waits = new Map(lockWaits.map((one) => [one.label, one.blockers]));
-    const activities = [...this.#listLocal(viewer), ...(remote?.activities ?? [])].map((one) => ({
+    const all = [...this.#listLocal(viewer), ...(remote?.activities ?? [])];
+    const ids = new Map(all.map(({ id, sessionId }) => [sessionId, id]));
+    const idOf = (label: string): string => ids.get(label) ?? label;
+    const waits = new Map(lockWaits.map((one) => [idOf(one.label), one.blockers.map(idOf)]));
+    const activities = all.map((one) => ({
       ...one,
       node: nodeOfSession(one.id),
       isWaiting: waits.has(one.id),
@@ -134,10 +138,10 @@ export class Registry {
   }
 
   #signalLocal({ target, action, viewer }: Signal): SignalOutcome {
+    const isTarget = (one: RegisteredSession): boolean =>
+      (typeof target === "string" ? one.id : one.describe().processId) === target;
     const session =
-      typeof target === "string"
-        ? this.#sessions.get(target)
-        : [...this.#sessions.values()].find((one) => one.describe().processId === target);
+      this.#sessions.get(String(target)) ?? [...this.#sessions.values()].find(isTarget);
     if (session === undefined) return "not_found";
     const activity = session.describe();
     if (!isVisible(activity, viewer)) return "forbidden";

@@ -29,6 +29,7 @@ export interface SessionOptions extends SessionClient, Pick<ReadOptions, "timeou
 export interface SessionDeps {
   readonly id: string;
   readonly number: number;
+  newId(): string;
   readonly lease: Lease;
   readonly registry: Registry;
   readonly clock: Clock;
@@ -55,8 +56,10 @@ export class Session {
   readonly #deps: SessionDeps;
   readonly #options: SessionOptions;
   readonly #startedMs: number;
+  /** Of a SQL connection. Assigned when it is first needed. */
+  #transactionId: string | undefined;
   #transaction: Transaction | undefined;
-  #transactionStartedMs: number | null = null;
+  #transactionStartedMs = 0;
   #statement = "";
   #statementStartedMs: number | null = null;
   #stateChangedMs: number;
@@ -80,8 +83,14 @@ export class Session {
     deps.registry.add(deps.id, this);
   }
 
+  /**
+   * TX-10: each transaction of a SQL connection, and each pause between two, has its own id. A signal
+   * for one that has ended thus cannot stop a later one.
+   */
   get id(): string {
-    return this.#deps.id;
+    if (this.#options.protocol !== "sql") return this.#deps.id;
+    this.#transactionId ??= this.#deps.newId();
+    return this.#transactionId;
   }
 
   /** Why the running statement was canceled, if it was. */
@@ -97,10 +106,12 @@ export class Session {
       snapshot: (level) => this.snapshot(level),
       observe: (index) => this.#observe(index),
       catchUp: () => this.#deps.catchUp(this.#observed, this.#readOptions()),
-      newOwner: () => this.#newOwner(undefined),
+      newOwner: () => this.#newOwner(this.id, undefined),
       checkCanceled: () => this.#checkCanceled(),
       onEnd: () => {
-        if (this.#transaction === transaction) this.#transaction = undefined;
+        if (this.#transaction !== transaction) return;
+        this.#transaction = undefined;
+        this.#transactionId = undefined;
       },
     });
     this.#transaction = transaction;
@@ -145,15 +156,15 @@ export class Session {
     if (this.#isClosed || this.cancelReason !== undefined) throw new TransactionError("canceled");
   }
 
-  async #newOwner(onLost: (() => void) | undefined): Promise<LockOwner> {
-    const { lease, number, id, clock, timers } = this.#deps;
+  async #newOwner(label: string, onLost: (() => void) | undefined): Promise<LockOwner> {
+    const { lease, number, clock, timers } = this.#deps;
     const service = await this.#deps.lockService(this.#readOptions());
     const { timeoutMs } = this.#options;
     return new LockOwner({
       service,
       lease,
       session: number,
-      label: id,
+      label,
       clock,
       timers,
       timeoutMs,
@@ -169,6 +180,7 @@ export class Session {
     const { clock, timers, statementTimeoutMs } = this.#deps;
     this.endStatement(false);
     this.resume();
+    if (this.#transaction === undefined) this.#transactionId = undefined;
     this.#statement = text;
     this.#runningSinceMs = clock.monotonicMs();
     this.#statementStartedMs = clock.wallMs();
@@ -187,6 +199,7 @@ export class Session {
     this.#cancelTimeout?.();
     this.#cancelTimeout = undefined;
     registry.record(this, this.#options.protocol, ms, isFailed);
+    if (this.#transaction === undefined) this.#transactionId = undefined;
   }
 
   /** Terminates the session unless `resume` or `startStatement` is called in time; 0 never does. */
@@ -227,7 +240,7 @@ export class Session {
     const count = this.#lockCounts.get(lockName(lock)) ?? 0;
     if (count === 0) {
       if (this.#lockCounts.size === 0)
-        this.#sessionLocks = await this.#newOwner(() => this.terminate("lock_lost"));
+        this.#sessionLocks = await this.#newOwner(this.#deps.id, () => this.terminate("lock_lost"));
       this.#checkCanceled();
       this.#lockRequests += 1;
       const request = { statement: this.#lockRequests, snapshot: NO_SNAPSHOT, isAdvisory: true };
@@ -261,8 +274,10 @@ export class Session {
     const { protocol, user, address, processId } = this.#options;
     const isInTransaction = this.#transaction !== undefined;
     const idleState = isInTransaction ? "idle in transaction" : "idle";
+    const activeSinceMs = this.#runningSinceMs === undefined ? null : this.#statementStartedMs;
     return {
       id: this.id,
+      sessionId: this.#deps.id,
       protocol,
       user,
       address,
@@ -270,7 +285,9 @@ export class Session {
       state: this.#runningSinceMs === undefined ? idleState : "active",
       statement: displayedStatement(this.#statement),
       startedMs: this.#startedMs,
-      transactionStartedMs: isInTransaction ? this.#transactionStartedMs : null,
+      transactionStartedMs: isInTransaction
+        ? Math.min(this.#transactionStartedMs, activeSinceMs ?? Infinity)
+        : activeSinceMs,
       statementStartedMs: this.#statementStartedMs,
       stateChangedMs: this.#stateChangedMs,
       attributes: this.attributes,
@@ -284,7 +301,7 @@ export class Session {
     this.endStatement(true);
     this.resume();
     this.cancel(this.cancelReason ?? "closing");
-    this.#deps.registry.remove(this.id);
+    this.#deps.registry.remove(this.#deps.id);
     await Promise.all([this.#transaction?.rollback(), this.unlockAll()]);
   }
 }

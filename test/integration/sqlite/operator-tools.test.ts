@@ -87,12 +87,17 @@ it(
 
     const driver = new Libsql(url);
     driver.exec("BEGIN");
+    const [earlier] = JSON.parse(await ctl("transactions", "list", "--json")).transactions;
+    driver.exec("COMMIT");
+    driver.exec("BEGIN");
     driver.exec("DELETE FROM w");
+    await expect(ctl("transactions", "terminate", earlier.id)).rejects.toThrow("no transaction");
     const { transactions } = JSON.parse(await ctl("transactions", "list", "--json"));
     expect(transactions).toMatchObject([
       {
         protocol: "hrana",
         state: "idle in transaction",
+        transaction_started_at: expect.any(String),
         statement: expect.stringContaining("DELETE FROM w"),
       },
       { protocol: "write lock" },

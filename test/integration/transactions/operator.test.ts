@@ -74,6 +74,47 @@ it("users see and stop their own transactions, and administrators everyone's", a
   await expect(ann.query("COMMIT")).rejects.toThrow();
 });
 
+it("TX-10 an id names one transaction of a SQL connection, whose session locks outlast it", async () => {
+  const node = await startServingNode();
+  const [holder, other] = [await connect(node), await connect(node)];
+  const terminate = async (id: string) =>
+    (await send("POST", `${node.url}/admin/transactions/${id}/terminate`, "{}")).status;
+  await holder.query("SELECT pg_advisory_lock(1)");
+  const locked = other.query("SELECT pg_advisory_lock(1)");
+  await waiter(node);
+  const ids: string[] = [];
+  for (const next of ["SELECT 1", "BEGIN", "COMMIT AND CHAIN", "ROLLBACK; BEGIN", "COMMIT"]) {
+    const [{ id }, waiting] = await listed(node);
+    expect(waiting.blocked_by).toEqual([id]);
+    ids.push(id);
+    await holder.query(next);
+    expect(await terminate(id), next).toBe(404);
+  }
+  expect(new Set(ids).size).toBe(5);
+  const [{ session_id }] = await listed(node);
+  await holder.query("BEGIN");
+  expect(await terminate(session_id)).toBe(200);
+  await locked;
+});
+
+it("a batched statement is as old as its first batch", async () => {
+  const node = await startServingNode();
+  const driver = driverOf(node);
+  const statement =
+    "UNWIND [20, 600000] AS ms CALL (ms) { CALL apoc.util.sleep(ms) CREATE () } IN TRANSACTIONS OF 1 ROW";
+  const running = send("POST", `${node.url}/query`, JSON.stringify({ statement }));
+  await until(
+    "a batch is committed",
+    async () => (await rowsOf(driver, "MATCH (n) RETURN 1")).length > 0,
+  );
+  const one = (await listed(node)).find(({ protocol }) => protocol === "http");
+  expect(Date.parse(one.transaction_started_at)).toBeLessThanOrEqual(
+    Date.parse(one.statement_started_at),
+  );
+  await send("POST", `${node.url}/admin/transactions/${one.id}/terminate`, "{}");
+  expect(JSON.parse((await running).text).outcome).toBe("partial");
+});
+
 it("an HTTP write waits for a transaction's lock, and fails without effect at its timeout", async () => {
   const node = await startServingNode();
   const driver = driverOf(node);

@@ -1,6 +1,7 @@
 import type { FastifyRequest } from "fastify";
 import { originOf } from "../../../admin/http/audit.js";
 import { principalOf } from "../../../admin/http/principal.js";
+import { stringParam } from "../../../admin/http/query-string.js";
 import type { RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
 import { invalid } from "../../../admin/invalid-field.js";
@@ -49,6 +50,12 @@ export const STATEMENT = {
   statement: { type: "string", description: "An openCypher statement. Pass values as parameters." },
   parameters: ANY,
 };
+
+/** A tag lets a client find its own transaction in `/admin/transactions`, for example to cancel it. */
+export const TAG_QUERY = {
+  tag: { type: "string", description: "Shown in the metadata of the running transaction." },
+};
+const TAG_CHARS_MAX = 256;
 
 /** Ignoring one of these in a body could give a stale or a retyped result. */
 const URL_PARAMETERS = ["consistency", "after", "types"];
@@ -122,6 +129,9 @@ export function transactionOptions(
   };
   const openMsMax = parsed.openMsMax ?? timeoutMs;
   const { database } = parsed;
+  const tag = stringParam(query, "tag");
+  if (tag !== undefined && tag.length > TAG_CHARS_MAX)
+    throw invalid("tag", `must have at most ${TAG_CHARS_MAX} characters`);
   return {
     level,
     timeoutMs,
@@ -132,6 +142,7 @@ export function transactionOptions(
     readOnly,
     client,
     database,
+    ...(tag !== undefined && { metadata: { tag } }),
   };
 }
 

@@ -93,7 +93,7 @@ export class Transactions {
 
   #ofStream(activity: Activity): Listed {
     activity.id ??= `hrana-${Buffer.from(this.#random.bytes(6)).toString("hex")}`;
-    const { id, stream, statement, isRunning, changedAtMs } = activity;
+    const { id, stream, statement, isRunning, changedAtMs, beganAtMs = changedAtMs } = activity;
     const { origin, principal } = stream.client;
     const idle = stream.isAutocommit ? "idle" : "idle in transaction";
     return {
@@ -102,6 +102,8 @@ export class Transactions {
       id,
       user: principal.name,
       state: isRunning ? "active" : idle,
+      transaction_started_at:
+        isRunning || !stream.isAutocommit ? new Date(beganAtMs).toISOString() : null,
       statement,
     };
   }

@@ -14,6 +14,7 @@ import {
   parseStatementRequest,
   STATEMENT,
   type StatementRequest,
+  TAG_QUERY,
   toHttpError,
   transactionOptions,
   withoutSocketTimeout,
@@ -51,6 +52,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
       dialect: DIALECT,
       ...(method === "POST" ? { body: BODY } : {}),
       ...(path === "" ? {} : { headers: { [AFFINITY]: { type: "string" } } }),
+      ...(path === "/tx" && { query: TAG_QUERY }),
       responses: { [method === "POST" ? 202 : 200]: ANY },
       handle: (call) =>
         withoutSocketTimeout(call, context, () => respond(context, call, path !== "", handler)),

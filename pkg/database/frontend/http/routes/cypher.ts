@@ -1,17 +1,14 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
 import { orRevocation } from "../../../../admin/http/principal.js";
 import { toProblem, toReplicationError } from "../../../../admin/http/problem.js";
-import { stringParam } from "../../../../admin/http/query-string.js";
 import { sendJsonText } from "../../../../admin/http/response.js";
 import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
 import { listOf, object } from "../../../../admin/http/schemas.js";
-import { invalid } from "../../../../admin/invalid-field.js";
 import { withCanonicalIntegers } from "../../../../base/index.js";
 import {
   type CommittedResult,
   type Queries,
   type Summary,
-  type TransactionOptions,
   toNotification,
 } from "../../../session/index.js";
 import { setBookmark, streamData } from "../data-response.js";
@@ -23,12 +20,11 @@ import {
   parseStatementRequest,
   rowTexts,
   STATEMENT,
+  TAG_QUERY,
   toHttpError,
   transactionOptions,
   withoutSocketTimeout,
 } from "../statements.js";
-
-const TAG_CHARS_MAX = 256;
 
 export function addCypherRoutes(
   app: FastifyInstance,
@@ -51,7 +47,7 @@ export function addCypherRoutes(
       timeout: { type: "string", description: "Query timeout." },
       consistency: { type: "string" },
       after: { type: "string", description: "A bookmark." },
-      tag: { type: "string", description: "Shown in the metadata of the running transaction." },
+      ...TAG_QUERY,
     },
     headers: { "Idempotency-Key": { type: "string" } },
     body: object({ ...STATEMENT, mode: { enum: ["read", "write"], default: "write" } }, [
@@ -73,7 +69,7 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
   const jsonFormat = jsonFormatParam(query);
   const parsed = parseStatementRequest(request, jsonFormat);
   const format = { kind: "json", jsonFormat } as const;
-  const options = withTag(transactionOptions(context, call, parsed), stringParam(query, "tag"));
+  const options = transactionOptions(context, call, parsed);
   const result = await queries.run(parsed.statement, parsed.parameters, format, options);
   setBookmark(context, reply, context.service.bookmark(result.bookmark));
   if (request.raw.headers.accept?.includes("application/x-ndjson")) {
@@ -88,14 +84,6 @@ async function handleQuery(context: HttpContext, queries: Queries, call: RouteCa
     200,
     `{"columns":${JSON.stringify(result.columns)},"rows":[${rows.join(",")}],"summary":${summaryText(summary)}}`,
   );
-}
-
-/** A tag lets a client find its own statement in `/admin/transactions`, for example to cancel it. */
-function withTag(options: TransactionOptions, tag: string | undefined): TransactionOptions {
-  if (tag === undefined) return options;
-  if (tag.length > TAG_CHARS_MAX)
-    throw invalid("tag", `must have at most ${TAG_CHARS_MAX} characters`);
-  return { ...options, metadata: { tag } };
 }
 
 function summaryText(summary: Summary): string {

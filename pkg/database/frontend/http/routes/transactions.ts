@@ -10,7 +10,7 @@ import type { HttpContext } from "../database-context.js";
 
 const SUMMARIES = {
   cancel: "Cancel the running statement of a transaction",
-  terminate: "Roll back a transaction, and close its SQL connection",
+  terminate: "Roll back what a transaction has not committed, and close its SQL connection",
 } as const;
 
 /** Registers the routes that list and stop the transactions of the cluster. */
@@ -84,6 +84,7 @@ function toJson(activity: ListedActivity): object {
   const time = (ms: number | null) => (ms === null ? null : new Date(ms).toISOString());
   return {
     id: activity.id,
+    session_id: activity.sessionId ?? activity.id,
     node: activity.node,
     protocol: activity.protocol,
     user: activity.user,
