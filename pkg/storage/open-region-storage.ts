@@ -7,7 +7,7 @@ import type { RegionalOptions } from "./crdt/apply/open-session.js";
 import type { RegionalRules } from "./crdt/apply/regional-rules.js";
 import type { Region } from "./crdt/codec/region-record.js";
 import type { Conflict } from "./crdt/conflicts/conflict.js";
-import type { Resolver } from "./crdt/conflicts/conflict-resolver.js";
+import type { Image, Resolver } from "./crdt/conflicts/conflict-resolver.js";
 import type { ConflictNotifications } from "./crdt/conflicts/notifications.js";
 import { REGION_RULES, type RegionRules } from "./crdt/merge/rules.js";
 import type { WriterRegionLog } from "./crdt/store/region-log.js";
@@ -34,6 +34,8 @@ export interface ConflictReads {
   conflict(id: string): Awaitable<Conflict | undefined>;
   /** Returns the resolved conflicts that are still retained, newest first. */
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
+  /** @internal */
+  deletedNode(id: string): Awaitable<Image | undefined>;
   /**
    * Returns the conflict notifications whose sequence number is above `after`. Only conflicts seen
    * by this node since the file was opened are covered.
@@ -130,6 +132,10 @@ export class SingleThreadRegion
     return this.latest().endedConflicts(after, limit);
   }
 
+  deletedNode(id: string): Image | undefined {
+    return this.latest().deletedNode(id);
+  }
+
   conflictNews(after: number): ConflictNotifications {
     return this.rules.conflictNews(after);
   }
@@ -148,6 +154,10 @@ class WorkerRegion extends WorkerStorage implements RegionStorage {
 
   endedConflicts(after: string, limit: number): Promise<ConflictPage<EndedConflict>> {
     return this.scan("endedConflicts", after, limit);
+  }
+
+  deletedNode(id: string): Promise<Image | undefined> {
+    return this.scan("deletedNode", id);
   }
 
   conflictNews(after: number): Promise<ConflictNotifications> {

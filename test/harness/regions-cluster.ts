@@ -200,8 +200,9 @@ export class RegionsCluster extends LocalCluster {
     const { edges } = (await this.request(id, "/counts?consistency=ONE")).body;
     // An entity's conflicts are listed in the order in which its properties reached the region.
     const conflicts = (await this.conflicts(id)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
-    // Releases up to 0.8.0 do not describe the entity, which the route derives from the graph.
-    if (this.programs.size > 0) for (const conflict of conflicts) delete conflict.entity;
+    // Releases differ in the context that the route derives from the graph.
+    for (const conflict of this.programs.size > 0 ? conflicts : [])
+      for (const name of ["entity", "other", "current"]) delete conflict[name];
     return JSON.stringify({ nodes, edges, conflicts });
   }
 

@@ -7,7 +7,7 @@ import { type Failure, usageError } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
 
-const HEAD = ["id", "entity", "field", "kind", "winner", "losers"];
+const HEAD = ["id", "entity", "field", "kind", "winner", "losers", "current"];
 
 export interface ListOptions {
   readonly ended?: boolean | undefined;
@@ -24,12 +24,16 @@ export async function conflictList(client: Client, options: ListOptions): Promis
   const conflicts = list(body.conflicts);
   const more = body.after === undefined ? "" : `next page: ${sh`--after ${String(body.after)}`}\n`;
   const nothing = ended ? "no recently resolved conflicts\n" : "no conflicts\n";
-  const text = (conflicts.length === 0 ? nothing : table([HEAD, ...conflicts.map(row)])) + more;
+  const hasCurrent = conflicts.some(({ current }) => current !== undefined);
+  const rows = [HEAD, ...conflicts.map(row)].map((cells) =>
+    cells.slice(0, hasCurrent ? undefined : -1),
+  );
+  const text = (conflicts.length === 0 ? nothing : table(rows)) + more;
   return responseResult(client, body, text);
 }
 
 function row(conflict: Json): readonly string[] {
-  const { id, field, kind, winner, losers } = conflict;
+  const { id, field, kind, winner, losers, current } = conflict;
   const others = list(losers).map((loser) => versionSummary(loser));
   return [
     show(id),
@@ -38,24 +42,22 @@ function row(conflict: Json): readonly string[] {
     show(kind),
     versionSummary(object(winner)),
     others.join(", "),
+    current === undefined ? "-" : valueSummary(object(current)),
   ];
 }
 
 /** A schema object has only its key. */
-function entityText({ key, entity }: Json): string {
-  return entity === undefined
-    ? show(key)
-    : printable(`${show(key)} ${summaryText(entity as NodeSummary)}`);
+function entityText({ key, entity, other }: Json): string {
+  const names = [entity, other].flatMap((one) => (one ? summaryText(one as NodeSummary) : []));
+  return printable(`${show(key)} ${names.join(" and ")}`.trimEnd());
 }
 
-/**
- * Formats one of the conflicting writes as its region and value. A value too long for a table row
- * is replaced by a reference to the `conflicts show` command.
- */
-function versionSummary({ origin, value }: Json): string {
-  if (value === undefined) return `${show(origin)} (deleted)`;
-  const text = stringifyJson(value);
-  return `${show(origin)} ${text.length > 40 ? "(see show)" : text}`;
+const versionSummary = (one: Json): string => `${show(one.origin)} ${valueSummary(one)}`;
+
+/** A value too long for a table row is replaced by a reference to `conflicts show`. */
+function valueSummary({ value }: Json): string {
+  const text = value === undefined ? "(deleted)" : stringifyJson(value);
+  return text.length > 40 ? "(see show)" : text;
 }
 
 export async function conflictShow(client: Client, id: string): Promise<CommandResult> {
@@ -67,6 +69,7 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
     ["entity", entityText(body)],
     ["field", show(body.field)],
     ["kind", show(body.kind)],
+    ...(body.current === undefined ? [] : [["current", valueText(object(body.current))]]),
     ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],
   ];
   const versions = [
@@ -77,10 +80,10 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
   return responseResult(client, body, `${table(fields)}\n${table(versions)}`);
 }
 
-function version(one: Json): readonly string[] {
-  const value = one.value === undefined ? "deleted" : stringifyJson(one.value);
-  return [writeId(one), show(one.clock), value];
-}
+const version = (one: Json): readonly string[] => [writeId(one), show(one.clock), valueText(one)];
+
+const valueText = ({ value }: Json): string =>
+  value === undefined ? "deleted" : stringifyJson(value);
 
 /** Formats a write's id as `region:sequence`, the syntax that the `--loser` option accepts. */
 function writeId({ origin, seq }: Json): string {

@@ -31,10 +31,11 @@ export function conflictActions(
     "list conflicts": async (args) => {
       const [state, after, limit] = pageOf(args);
       await passBarrier();
-      const page =
-        state === "open"
-          ? await storage.conflicts(after, limit)
-          : await storage.endedConflicts(after, limit);
+      const list = state === "open" ? "conflicts" : "endedConflicts";
+      let page = await storage[list](after, limit);
+      // The storage's page also counts edges that were deleted with their node, and have no conflict.
+      while (page.conflicts.length === 0 && page.next !== undefined)
+        page = await storage[list](page.next, limit);
       return toJson({ conflicts: await withEntities(storage, page.conflicts), after: page.next });
     },
     "show conflict": async ({ id }) => {

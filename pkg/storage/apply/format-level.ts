@@ -77,6 +77,8 @@ export const FEATURE_LEVELS = {
   largeCommands: 11,
   /** In a command marked `readable`, a value that is written back unchanged keeps its type. */
   keptTypes: 14,
+  /** A conflict's resolution with the value null removes the property. */
+  nullResolutions: 14,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -60,6 +60,7 @@ const handlers = {
   conflicts: (after: string, limit: number) => regionReader().conflicts(after, limit),
   conflict: (id: string) => regionReader().conflict(id),
   endedConflicts: (after: string, limit: number) => regionReader().endedConflicts(after, limit),
+  deletedNode: (id: string) => regionReader().deletedNode(id),
   recompute: (read?: Int32Array) =>
     opened().transaction((): readonly [Digest, Digest] => {
       const state = readState(opened()) as EngineState;

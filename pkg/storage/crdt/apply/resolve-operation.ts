@@ -34,9 +34,14 @@ export function resolve(
       `conflict "${id}" is a constraint violation and has no side to keep; nothing was changed. Update or delete ${entity} "${conflict.key.slice(2)}", or drop the constraint`,
     );
   }
-  const write = resolveConflict(conflict, choice);
+  let write = resolveConflict(conflict, choice);
   if (write === undefined)
     throw new ReplicationError("INVALID", `conflict "${id}" does not offer that choice`);
+  if (Object(choice).value === null && isFeatureEnabled("nullResolutions", level))
+    write = {
+      ...write,
+      properties: new Map([[conflict.field.slice("property:".length), undefined]]),
+    };
   const entity = entities.get(write.key) as Entity;
   if (write.existence && write.revive !== true && !state.conflictResolver.isAlive(entity))
     throw new ReplicationError(

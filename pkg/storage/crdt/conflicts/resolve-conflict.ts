@@ -1,7 +1,7 @@
 import type { JsonValue } from "../../../base/index.js";
+import { relatedConflicts } from "../../../base/related-conflicts.js";
 import { claimOf } from "../merge/claims.js";
 import { Intent } from "../merge/intents.js";
-import { isSameDot } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import type { Conflict } from "./conflict.js";
 
@@ -48,14 +48,9 @@ export function withRelatedFields(
 ): EntityWrite {
   if ("value" in choice) return write;
   const region = choice.keep === "winner" ? conflict.winner.origin : choice.origin;
-  const involved = [conflict.winner, ...conflict.losers];
-  const related = open.flatMap(({ key, field, kind, winner, losers }) => {
-    if (field === conflict.field || (kind !== "value" && kind !== "increment")) return [];
-    const sides = [winner, ...losers];
-    const chosen = sides.findLast(({ origin }) => origin === region);
-    const isRelated = sides.some((side) => involved.some((one) => isSameDot(one, side)));
-    return (isRelated && chosen !== undefined && writeField(key, field, chosen.value)) || [];
-  });
+  const related = relatedConflicts(conflict, region, open).flatMap(
+    ([{ key, field }, { value }]) => writeField(key, field, value) ?? [],
+  );
   const all = [write, ...related];
   const intents = all.flatMap((one) => one.intents ?? []);
   const labels = new Map(all.flatMap((one) => [...(one.labels ?? [])]));

@@ -6,6 +6,7 @@ import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-
 import type { Region } from "../codec/region-record.js";
 import { type ClosedEntry, closedName } from "../conflicts/closed-conflicts.js";
 import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
+import type { Image } from "../conflicts/conflict-resolver.js";
 import { CONFLICT_MARKS, findConflict, openConflictsOf } from "../conflicts/open-conflicts.js";
 import { REGION_LIMITS } from "../limits.js";
 import { formatHlc } from "../merge/hlc.js";
@@ -68,6 +69,16 @@ export class RegionFileReader extends SqliteReader {
       const region = this.region();
       if (region === undefined) return undefined;
       return findConflict(id, openSession(this.#store(), region, this.#options));
+    });
+  }
+
+  /** The labels and properties that a node's tombstone retains. */
+  deletedNode(id: string): Image | undefined {
+    return this.#inTransaction(() => {
+      const region = this.region();
+      const session = region && openSession(this.#store(), region, this.#options);
+      const node = session?.entities.get(`n:${id}`);
+      return node && session?.state.conflictResolver.image(node);
     });
   }
 
