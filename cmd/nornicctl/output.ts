@@ -32,17 +32,7 @@ export function rangeText(first: unknown, last: unknown): string {
   return last < first ? `none after ${last}` : `${first}..${last}`;
 }
 
-const UNITS = ["bytes", "KiB", "MiB", "GiB", "TiB"];
-
-export function bytesText(bytes: number): string {
-  let value = bytes;
-  let unit = 0;
-  while (value >= 1024 && unit < UNITS.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${unit === 0 ? value : value.toFixed(1)} ${UNITS[unit]}`;
-}
+export { bytesText } from "../../pkg/base/bytes-text.js";
 
 export function timeText(wallMs: number): string {
   return new Date(wallMs).toISOString();

@@ -4,15 +4,25 @@ import type { Client, Json } from "../client.js";
 import { Failure } from "../failure.js";
 import { type CommandResult, table } from "../output.js";
 import { list, object, responseResult, show, unexpected } from "../response-fields.js";
+import { filesText } from "./files/status.js";
 import { conflictsText } from "./history-status.js";
 
 const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
+const OPTIONAL_COLUMNS = {
+  region: ({ region }: Json) => region,
+  application: ({ application }: Json) => object(application).state,
+  files: ({ files }: Json) => files && filesText(object(files)),
+};
 
 /**
  * Formats the members as a table; empty if there are fewer than `min`.
  * @param columns - further ones, which appear if a member has that field
  */
-export function membersText(members: readonly Json[], min = 1, columns = ["region"]): string {
+export function membersText(
+  members: readonly Json[],
+  min = 1,
+  columns: readonly (keyof typeof OPTIONAL_COLUMNS)[] = ["region"],
+): string {
   if (members.length < min) return "";
   const optional = columns.filter((name) => members.some((one) => name in one));
   const rows = members
@@ -20,7 +30,7 @@ export function membersText(members: readonly Json[], min = 1, columns = ["regio
     .map((one) =>
       [
         ...[one.id, one.address, one.role, one.healthy, one.match_index, one.lag],
-        ...optional.map((name) => (name === "region" ? one.region : object(one.application).state)),
+        ...optional.map((name) => OPTIONAL_COLUMNS[name](one)),
       ].map(show),
     );
   return table([[...MEMBERS_HEAD, ...optional], ...rows]);
@@ -135,26 +145,43 @@ const POLLS_MAX = 25;
 const POLL_INTERVAL_MS = 200;
 
 async function withLeader(client: Client, result: Json): Promise<CommandResult> {
-  const leader = await leaderOf(client, result.successor);
+  const status = await statusAfterMove(client, result.successor);
+  const { id } = object(status.leader);
+  const { state, failures, problem } = object(
+    list(status.members).find((one) => one.id === id)?.application,
+  );
+  const obstacle = state === "no_command" ? "it has no command" : Number(failures) > 0 && problem;
   const text =
-    leader === undefined
+    id === undefined
       ? "the leader stepped down, and no successor is known yet: nornicctl status"
-      : `${show(leader.id)} is leader now`;
-  return responseResult(client, { ...result, leader: leader ?? null }, `${text}\n`);
+      : `${show(id)} is leader now`;
+  const warning = obstacle
+    ? `, but the application is not ready there: ${show(obstacle)}\nnext: nornicctl status`
+    : "";
+  return responseResult(
+    client,
+    { ...result, leader: status.leader ?? null },
+    `${text}${warning}\n`,
+  );
+}
+
+/** @returns undefined if no leader is known */
+export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
+  const { leader } = await statusAfterMove(client, successor);
+  return leader ? object(leader) : undefined;
 }
 
 /**
  * Polls until the contacted node knows the new leader; a follower may still report the previous
  * one.
  * @param successor - the intended leader; another member may win the election
- * @returns the leader reported by the last poll, or undefined if none is known
  */
-export async function leaderOf(client: Client, successor: unknown): Promise<Json | undefined> {
+async function statusAfterMove(client: Client, successor: unknown): Promise<Json> {
   for (let polls = 1; ; polls += 1) {
-    const { leader } = await client.json("/cluster/status");
-    const { id } = object(leader);
+    const status = await client.json("/cluster/status");
+    const { id } = object(status.leader);
     const isNew = id !== undefined && (successor === undefined || id === successor);
-    if (isNew || polls >= POLLS_MAX) return id === undefined ? undefined : object(leader);
+    if (isNew || polls >= POLLS_MAX) return status;
     await pause(POLL_INTERVAL_MS);
   }
 }

@@ -66,7 +66,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ...setAsideRows(own),
     ...problems.filter(({ message }) => message !== own.reason).flatMap(problemRows),
   ];
-  const members = membersText(list(cluster.members), 2, ["region", "application"]);
+  const members = membersText(list(cluster.members), 2, ["region", "application", "files"]);
   const conflicts = conflictsText(own, cluster);
   const next =
     conflicts ||

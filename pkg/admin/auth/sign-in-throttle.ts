@@ -36,9 +36,9 @@ export class SignInThrottle {
   /** @throws ReplicationError `OVERLOADED` after too many failures from `source` */
   check(source: string): void {
     if (this.#failuresOf(source) < LIMITS.failuresMax) return;
-    throw new ReplicationError("OVERLOADED", "too many failed authentication attempts", {
-      retryAfterMs: LIMITS.decayIntervalMs,
-    });
+    const retryAfterMs = LIMITS.decayIntervalMs;
+    const message = `too many failed authentication attempts: try again in ${retryAfterMs / 1_000} s`;
+    throw new ReplicationError("OVERLOADED", message, { retryAfterMs });
   }
 
   isBusy(source: string): boolean {

@@ -19,6 +19,15 @@ export interface ApplicationReport {
   readonly problems: readonly HealthProblem[];
 }
 
+/** A peer format, like the fields of `FilesReport`. */
+export const FILES_TOPIC = "files report";
+
+export interface FilesReport {
+  /** As `GET /admin/files` responds; undefined if no path is listed. */
+  readonly status: object | undefined;
+  readonly problems: readonly HealthProblem[];
+}
+
 export interface SupervisorResponse {
   readonly command: string;
   readonly application: ApplicationReport;
@@ -30,6 +39,7 @@ export interface MemberApplication {
   readonly state: ApplicationStatus["state"] | "no_command" | "unknown";
   readonly cause?: string | undefined;
   readonly report?: ApplicationReport;
+  readonly files?: FilesReport | undefined;
 }
 
 export interface ClusterApplication {
@@ -64,16 +74,28 @@ export async function clusterApplicationOf(
   replicator: object,
 ): Promise<ClusterApplication | undefined> {
   if (!mayHaveSupervisors(replicator)) return undefined;
-  const { memberCalls } = replicator;
-  const others =
-    replicator.mode() === "standalone"
-      ? []
-      : memberCalls.call<SupervisorResponse>(null, SUPERVISOR_TOPIC, {}, REPORT_TIMEOUT_MS);
-  const own = memberCalls.callOwn<SupervisorResponse>(replicator.nodeId(), SUPERVISOR_TOPIC, {});
-  // A node that has stopped or failed reaches nobody.
-  const responses = (await Promise.all([own, Promise.resolve(others).catch(() => [])])).flat();
+  const [responses, files] = await Promise.all([
+    askAll<SupervisorResponse>(replicator, SUPERVISOR_TOPIC),
+    askAll<FilesReport>(replicator, FILES_TOPIC),
+  ]);
   if (!responses.some((one) => "value" in one)) return undefined;
-  return summarize(responses.map(toMemberApplication), replicator.leaderId());
+  const reports = new Map(files.map((one) => [one.node, "value" in one ? one.value : undefined]));
+  const members = responses.map((one) => ({
+    ...toMemberApplication(one),
+    files: reports.get(one.node),
+  }));
+  return summarize(members, replicator.leaderId());
+}
+
+async function askAll<T>(replicator: Member, topic: string): Promise<MemberResponse<T>[]> {
+  const { memberCalls } = replicator;
+  const isAlone = replicator.mode() === "standalone";
+  const responses = await Promise.all([
+    memberCalls.callOwn<T>(replicator.nodeId(), topic, {}),
+    // A node that has stopped or failed reaches nobody.
+    isAlone ? [] : memberCalls.call<T>(null, topic, {}, REPORT_TIMEOUT_MS).catch(() => []),
+  ]);
+  return responses.flat();
 }
 
 export function toMemberApplication(one: MemberResponse<SupervisorResponse>): MemberApplication {

@@ -8,13 +8,22 @@ export async function filesStatus(client: Client): Promise<Json | undefined> {
   return typeof status?.count === "number" ? status : undefined;
 }
 
-export function filesText({ state, count, bytes, pending, lagMs, transfer }: Json): string {
+export function filesText({
+  state,
+  count,
+  bytes,
+  pending,
+  lagMs,
+  transfer,
+  setAside,
+}: Json): string {
   const { path, doneBytes, totalBytes } = object(transfer);
   return [
     `${show(count)}, ${bytesText(Number(bytes))}`,
     state === "waiting" && "not compared with the log yet",
     state !== "waiting" && `lag ${show(pending)} files, ${show(lagMs)} ms`,
     path && `${show(path)}: ${bytesText(Number(doneBytes))} of ${bytesText(Number(totalBytes))}`,
+    Array.isArray(setAside) && setAside.length > 0 && `set aside: ${setAside.length}`,
   ]
     .filter(Boolean)
     .join("; ");

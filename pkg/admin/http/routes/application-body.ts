@@ -22,7 +22,11 @@ export function withApplication<Body extends { readonly members: readonly { id: 
   };
   return {
     ...body,
-    members: body.members.map((one) => ({ ...one, application: ofMember(one.id) })),
+    members: body.members.map((one) => ({
+      ...one,
+      application: ofMember(one.id),
+      files: members.find(({ id }) => id === one.id)?.files?.status,
+    })),
     application: {
       serving: isServing,
       summary,
@@ -32,10 +36,10 @@ export function withApplication<Body extends { readonly members: readonly { id: 
   };
 }
 
-/** The members' problems with the application, in the form of health reports. */
+/** The members' problems with the application and its files, in the form of health reports. */
 export function applicationReports(application: ClusterApplication | undefined): Partial<Health>[] {
-  return (application?.members ?? []).map(({ id, report }) => ({
+  return (application?.members ?? []).map(({ id, report, files }) => ({
     nodeId: id as Health["nodeId"],
-    problems: report?.problems ?? [],
+    problems: [...(report?.problems ?? []), ...(files?.problems ?? [])],
   }));
 }

@@ -3,8 +3,12 @@
 import { ListedPaths } from "../../../files/listed-paths.js";
 import type { FileService } from "../../../files/node/service.js";
 import { UnlistedFiles } from "../../../files/node/unlisted.js";
+import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
-import { reportStateProblems } from "../../../replication/client/state-problems.js";
+import {
+  reportStateProblems,
+  stateProblemsOf,
+} from "../../../replication/client/state-problems.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
@@ -53,6 +57,13 @@ export class ApplicationFiles {
     registered.set(replicator, this);
     reportStateProblems(replicator, () => unlisted.problems());
     replicator.memberCalls.serve(SCAN_TOPIC, () => unlisted.scan());
+    replicator.memberCalls.serve(
+      FILES_TOPIC,
+      (): FilesReport => ({
+        status: service?.status,
+        problems: stateProblemsOf(replicator).filter(({ code }) => code.startsWith("files_")),
+      }),
+    );
   }
 
   /** @throws ReplicationError `INVALID` if another member has a listed path */
