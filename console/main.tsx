@@ -6,7 +6,9 @@ import { render } from "preact";
 import { App } from "./app/app.js";
 import { applyStoredTheme } from "./app/theme.js";
 import { escapeRenderedText } from "./ui/printable-view.js";
+import { ignoreRepeatedActivation } from "./ui/single-activation.js";
 
 escapeRenderedText();
+ignoreRepeatedActivation();
 applyStoredTheme();
 render(<App />, document.getElementById("app")!);

@@ -1,4 +1,4 @@
-import type { Transactions } from "../api/types.js";
+import type { Transaction, Transactions } from "../api/types.js";
 import { useResource } from "../api/use-resource.js";
 import { hasRole, useSession } from "../app/session.js";
 import { Card } from "../ui/card.js";
@@ -18,15 +18,18 @@ export function ActivityView() {
     POLL_MS,
   );
   const [dialog, confirm] = useConfirm();
-  const onTerminate = (id: string, statement: string) =>
+  const onTerminate = ({ id, statement, protocol }: Transaction) =>
     confirm({
       title: "Terminate this transaction?",
       body: (
         <>
           <pre class="quote">{statement || id}</pre>
           <p>
-            It is rolled back and its locks are released. A SQL connection is closed. A commit in
-            flight still completes.
+            What it has not committed is rolled back, and its locks are released. A commit in flight
+            still completes.{" "}
+            {protocol === "sql"
+              ? "Its connection is closed."
+              : "Batches that IN TRANSACTIONS has committed stay."}
           </p>
         </>
       ),
@@ -47,7 +50,7 @@ export function ActivityView() {
           {(data) => <RunningTable {...data} onTerminate={onTerminate} />}
         </Loaded>
       </Card>
-      <Card title="Lock waits">
+      <Card title="Lock waits" note={missing && `May be incomplete without ${missing}`}>
         <Loaded resource={running}>{(data) => <LockWaits {...data} />}</Loaded>
       </Card>
       <SlowQueries />

@@ -42,7 +42,7 @@ export function LockWaits({ transactions, now }: Transactions) {
                   <span class="muted">and {one.blocked_by.length - BLOCKERS_MAX} more</span>
                 )}
               </td>
-              <td class="numeric">{elapsed(one, now)}</td>
+              <td class="numeric">{elapsed(one.state_changed_at, now)}</td>
             </tr>
           ))}
         </tbody>

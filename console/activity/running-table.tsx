@@ -26,14 +26,14 @@ export function Client({
   );
 }
 
-export const elapsed = (one: Transaction, now: string): string =>
-  duration(Date.parse(now) - Date.parse(one.state_changed_at));
+export const elapsed = (since: string, now: string): string =>
+  duration(Date.parse(now) - Date.parse(since));
 
 export function RunningTable({
   transactions,
   now,
   onTerminate,
-}: Transactions & { onTerminate(id: string, statement: string): void }) {
+}: Transactions & { onTerminate(transaction: Transaction): void }) {
   if (transactions.length === 0) return <Empty icon="pulse" title="Nothing is running" />;
   // Idle SQL connections come last, so that a large pool cannot push work off the list.
   const sorted = transactions.toSorted(
@@ -47,7 +47,7 @@ export function RunningTable({
             <th>Statement</th>
             <th class="client">Client</th>
             <th class="state">State</th>
-            <th class="numeric time">For</th>
+            <th class="numeric time">Age</th>
             <th class="action" aria-label="Actions" />
           </tr>
         </thead>
@@ -66,13 +66,11 @@ export function RunningTable({
                   {one.waiting ? "waiting for a lock" : one.state}
                 </Badge>
               </td>
-              <td class="numeric">{elapsed(one, now)}</td>
               <td class="numeric">
-                <button
-                  type="button"
-                  class="small"
-                  onClick={() => onTerminate(one.id, one.statement)}
-                >
+                {elapsed(one.transaction_started_at ?? one.state_changed_at, now)}
+              </td>
+              <td class="numeric">
+                <button type="button" class="small" onClick={() => onTerminate(one)}>
                   Terminate
                 </button>
               </td>

@@ -22,6 +22,9 @@ export function unreachable(mayWrite: boolean): ApiError {
   });
 }
 
+export const needsNewPassword = ({ code, field }: Problem): boolean =>
+  code === "FORBIDDEN" && field === "password";
+
 /** An action that the console itself refuses. */
 export function rejection(title: string, detail: string, hint: string): ApiError {
   return new ApiError({ code: "USAGE", title, detail, hint, outcome: "not_applied" });
@@ -89,7 +92,8 @@ export class Api {
       : statementProblem(response.status, body);
     // A proxy in front of a stopped node responds with its own error page.
     if (problem === undefined) throw unreachable(mayWrite);
-    if (problem.code === "UNAUTHENTICATED") this.#onUnauthenticated(problem);
+    if (problem.code === "UNAUTHENTICATED" || needsNewPassword(problem))
+      this.#onUnauthenticated(problem);
     throw new ApiError(problem);
   }
 }

@@ -24,6 +24,12 @@ export async function readRows<Row extends readonly Json[]>(
   return (await api.post<{ rows: Row[] }>(path, body)).rows;
 }
 
+export async function findTagged(api: Api, tag: string) {
+  const { transactions, unavailable } = await api.get<Transactions>("admin/transactions");
+  const own = transactions.find(({ attributes }) => attributes.metadata?.includes(tag));
+  return { own, isComplete: unavailable.length === 0 };
+}
+
 export interface QueryRequest {
   readonly statement: string;
   readonly parameters: JsonMap;
@@ -89,8 +95,7 @@ export class QueryRun {
   }
 
   async #terminate(): Promise<boolean> {
-    const { transactions } = await this.#api.get<Transactions>("admin/transactions");
-    const own = transactions.find(({ attributes }) => attributes.metadata?.includes(this.#tag));
+    const { own } = await findTagged(this.#api, this.#tag);
     if (own === undefined) return false;
     await this.#api.post(`admin/transactions/${encodeURIComponent(own.id)}/terminate`);
     return true;

@@ -1,5 +1,5 @@
 import { type Api, ApiError, problemOf, unreachable } from "./client.js";
-import { newRequestId, type QueryRequest } from "./query.js";
+import { findTagged, newRequestId, type QueryRequest } from "./query.js";
 import { type QueryResult, ResultReader } from "./result-reader.js";
 import { fromTyped, type Typed, toTypedMap } from "./typed-json.js";
 import type { PlanStep } from "./types.js";
@@ -30,7 +30,11 @@ interface StatementResponse extends Partial<TransactionResponse> {
 
 /** An explicit transaction of the Query API. Any failure rolls it back. */
 export class ExplicitTransaction {
-  state: "open" | "committed" | "rolled back" | "outcome unknown" = "open";
+  /** `abandoned`: it will not commit, but the node has not confirmed its rollback. */
+  state: "open" | "committed" | "rolled back" | "abandoned" | "outcome unknown" = "open";
+  /** The node has ended it. It stays `open`, so that the next statement fails instead of committing alone. */
+  hasEnded = false;
+  readonly tag: string;
   /** Set by the commit. */
   bookmark: string | undefined;
   /** When the server rolls the transaction back if it stays idle, in ISO 8601. */
@@ -39,7 +43,13 @@ export class ExplicitTransaction {
   readonly #path: string;
   readonly #headers: Readonly<Record<string, string>>;
 
-  private constructor(api: Api, { transaction }: TransactionResponse, affinity: string) {
+  private constructor(
+    api: Api,
+    { transaction }: TransactionResponse,
+    affinity: string,
+    tag: string,
+  ) {
+    this.tag = tag;
     this.expires = transaction.expires;
     this.#api = api;
     this.#path = `${BEGIN}/${transaction.id}`;
@@ -48,10 +58,11 @@ export class ExplicitTransaction {
 
   static async begin(api: Api, bookmark: string | undefined): Promise<ExplicitTransaction> {
     const body = JSON.stringify({ bookmarks: bookmark === undefined ? [] : [bookmark] });
+    const tag = newRequestId();
     try {
-      const response = await api.send(BEGIN, { method: "POST", body });
+      const response = await api.send(`${BEGIN}?tag=${tag}`, { method: "POST", body });
       const begun = await bodyOf<TransactionResponse>(response);
-      return new ExplicitTransaction(api, begun, response.headers.get(AFFINITY) ?? "");
+      return new ExplicitTransaction(api, begun, response.headers.get(AFFINITY) ?? "", tag);
     } catch (error) {
       throw notApplied(error);
     }
@@ -80,22 +91,40 @@ export class ExplicitTransaction {
     }
   }
 
-  /** Never rejects: if the request fails, the idle timeout ends the transaction. */
+  /** @throws ApiError unless the node confirms that the transaction has ended */
   async rollback(): Promise<void> {
-    if (this.state !== "open") return;
-    this.state = "rolled back";
     const headers = { [AFFINITY]: this.#headers[AFFINITY]! };
     // With `keepalive`, the request outlives a page that is closing.
     await this.#api
       .send(this.#path, { method: "DELETE", headers, keepalive: true })
-      .catch(() => {});
+      .catch((error) => {
+        const problem = problemOf(error);
+        // The other request is one that this page has aborted, which ends the transaction too.
+        if (problem.code === "NOT_FOUND" || problem.hint?.endsWith("AccessedConcurrently")) return;
+        const hint = "The node may still hold the transaction and its locks.";
+        throw new ApiError({ ...problem, hint, outcome: "not_applied" });
+      });
+    this.state = "rolled back";
+  }
+
+  /** Never rejects: if the rollback fails, the idle timeout ends the transaction. */
+  async abandon(): Promise<void> {
+    if (this.state !== "open") return;
+    this.state = "abandoned";
+    await this.rollback().catch(() => {});
+  }
+
+  /** Sets `hasEnded` from the listing, because a request would reset the idle timeout. */
+  async check(): Promise<void> {
+    const { own, isComplete } = await findTagged(this.#api, this.tag);
+    this.hasEnded ||= own === undefined && isComplete;
   }
 
   async #continue<T>(request: object, signal: AbortSignal | null): Promise<T> {
     try {
       return await this.#post<T>("", request, signal);
     } catch (error) {
-      await this.rollback();
+      await this.abandon();
       throw notApplied(error);
     }
   }

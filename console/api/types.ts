@@ -50,6 +50,16 @@ export interface Member {
   readonly lag_ms: number | null;
   readonly http: string | null;
   readonly application?: MemberApplication;
+  readonly files?: MemberFiles;
+}
+
+export interface MemberFiles {
+  readonly state: string;
+  readonly count: number;
+  readonly bytes: number;
+  readonly pending: number;
+  readonly lagMs: number;
+  readonly setAside: readonly string[];
 }
 
 export interface MemberApplication {
@@ -77,7 +87,11 @@ export interface ClusterStatus {
   readonly term: number;
   readonly regions?: readonly RemoteRegion[];
   /** Present if a member runs under `run`. */
-  readonly application?: { readonly summary: string };
+  readonly application?: {
+    readonly serving: boolean | null;
+    readonly summary: string;
+    readonly instances: "one" | "all" | null;
+  };
   readonly problems: readonly HealthProblem[];
 }
 
@@ -157,6 +171,7 @@ export interface Transaction {
   readonly waiting: boolean;
   readonly blocked_by: readonly string[];
   readonly statement: string;
+  readonly transaction_started_at: string | null;
   readonly state_changed_at: string;
   readonly attributes: Readonly<Record<string, string>>;
 }

@@ -35,6 +35,15 @@ export function App() {
       else setState({ kind: "failed", problem });
     });
   useEffect(() => void connect(), []);
+  // Another member's page cannot remove this origin's credentials, so they end when the tab goes there.
+  useEffect(() => {
+    const onClick = ({ target }: Event) => {
+      if (((target as Element).closest("a")?.origin ?? origin) !== origin)
+        addEventListener("pagehide", () => signOut(), { once: true });
+    };
+    addEventListener("click", onClick);
+    return () => removeEventListener("click", onClick);
+  }, []);
 
   if (state.kind === "signed in") {
     return (

@@ -100,7 +100,9 @@ function Header({ views, view, node: { data, problem }, onSignOut }: HeaderProps
         <span class="who" title="The node that serves this page">
           <span class={`dot ${tone}`} />
           <b>{data.own.node_id}</b>
-          <span class="muted">{problem ? "no response" : data.own.role}</span>
+          <span class="muted">
+            {problem?.code === "UNREACHABLE" ? "no response" : (problem?.title ?? data.own.role)}
+          </span>
         </span>
       )}
       {authenticated && (

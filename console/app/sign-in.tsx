@@ -1,5 +1,5 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Api, ApiError, basicAuthorization, problemOf } from "../api/client.js";
+import { Api, ApiError, basicAuthorization, needsNewPassword, problemOf } from "../api/client.js";
 import type { Problem } from "../api/types.js";
 import { Failure } from "../ui/states.js";
 
@@ -64,7 +64,9 @@ function NewPassword() {
 
 export function SignIn({ reason, onSubmit }: SignInProps) {
   const first = useRef<HTMLInputElement>(null);
-  const [problem, setProblem] = useState(reason);
+  const [problem, setProblem] = useState(
+    reason && needsNewPassword(reason) ? { ...reason, hint: "Sign in to choose one." } : reason,
+  );
   const [isBusy, setBusy] = useState(false);
   const [mustChange, setMustChange] = useState(false);
   useEffect(() => first.current?.focus(), []);
@@ -77,7 +79,7 @@ export function SignIn({ reason, onSubmit }: SignInProps) {
       await onSubmit(await authorize(form));
     } catch (error) {
       const failure = problemOf(error);
-      const isExpired = failure.code === "FORBIDDEN" && failure.field === "password";
+      const isExpired = needsNewPassword(failure);
       // After a refused new password, the fields stay.
       setMustChange(isExpired || (mustChange && failure.code === "INVALID"));
       setProblem(isExpired ? undefined : { ...failure, title: "Sign-in failed" });

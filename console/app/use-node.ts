@@ -5,7 +5,6 @@ import { type Resource, useResource } from "../api/use-resource.js";
 
 const POLL_MS = 1_000;
 const HEALTH_TIMEOUT_MS = 5_000;
-export const RATE_SAMPLES = 60;
 
 /** The node that served the page, and its view of the cluster. */
 export interface NodeState {
@@ -13,8 +12,8 @@ export interface NodeState {
   readonly status: ClusterStatus;
   /** The members' consoles. A member keeps its last known address while it is down. */
   readonly urls: ReadonlyMap<string, string>;
-  /** Committed log entries per second, one sample per poll, oldest first. */
-  readonly rates: readonly number[];
+  /** Committed log entries per second since the previous poll. */
+  readonly rate?: number;
   readonly atMs: number;
 }
 
@@ -52,8 +51,8 @@ function advance(
     const url = http ?? last?.urls.get(id);
     if (url !== undefined && /^https?:\/\//.test(url)) urls.set(id, url);
   }
-  if (last === undefined) return { own, status, urls, rates: [], atMs };
+  if (last === undefined) return { own, status, urls, atMs };
   const entries = Math.max(0, status.commit_index - last.status.commit_index);
   const rate = (entries * 1_000) / Math.max(1, atMs - last.atMs);
-  return { own, status, urls, rates: [...last.rates, rate].slice(-RATE_SAMPLES), atMs };
+  return { own, status, urls, rate, atMs };
 }

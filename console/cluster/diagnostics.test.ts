@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { mergeEvents } from "./events.js";
-import { meanLatencies } from "./latency.js";
+import { recentMinutes } from "./latency.js";
 
 it("each term's leader appears once in the timeline, even if that leader is down", () => {
   const follows = (at: number, epoch: number) => ({
@@ -25,5 +25,11 @@ it("a minute's latency is weighted by the operations of each member", () => {
     pace: [{ at: 60_000, writes, writeMs, syncs: 0, syncMs: 0 }],
   });
   const diagnostics = { n1: minute(9, 9), n2: minute(1, 11) };
-  expect(meanLatencies(diagnostics, "write", 130_000).slice(-3)).toEqual([undefined, 2, undefined]);
+  const minutes = recentMinutes(diagnostics, "write", 130_000);
+  expect(minutes).toHaveLength(30);
+  expect(minutes.slice(-3)).toEqual([
+    { operations: 0 },
+    { operations: 10, meanMs: 2 },
+    { operations: 0 },
+  ]);
 });

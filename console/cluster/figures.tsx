@@ -1,21 +1,21 @@
 import type { ComponentChildren } from "preact";
 import type { ClusterDiagnostics } from "../api/types.js";
-import { type NodeState, RATE_SAMPLES } from "../app/use-node.js";
-import { duration, number } from "../ui/format.js";
-import { meanLatencies } from "./latency.js";
+import type { NodeState } from "../app/use-node.js";
+import { count, duration, number } from "../ui/format.js";
+import { recentMinutes } from "./latency.js";
 
 export interface ClusterProps {
   readonly node: NodeState;
   readonly diagnostics: ClusterDiagnostics | undefined;
 }
 
-export function Figures({ node: { status, rates, atMs }, diagnostics = {} }: ClusterProps) {
+export function Figures({ node: { status, rate, atMs }, diagnostics = {} }: ClusterProps) {
   const healthy = status.members.filter((member) => member.healthy).length;
-  const rate = rates.at(-1);
+  const problems = status.problems.filter(({ severity }) => severity !== "warning").length;
   // The browser's clock may differ from the members'.
   const nowMs = Object.values(diagnostics).find(({ at }) => at !== undefined)?.at ?? atMs;
   const latency = (title: string, kind: "write" | "sync") => {
-    const means = meanLatencies(diagnostics, kind, nowMs);
+    const means = recentMinutes(diagnostics, kind, nowMs).map(({ meanMs }) => meanMs);
     const latest = means.findLast((mean) => mean !== undefined);
     return (
       <Figure
@@ -36,7 +36,8 @@ export function Figures({ node: { status, rates, atMs }, diagnostics = {} }: Clu
         isBad={status.leader === null}
       >
         <p class="muted">
-          {healthy} of {status.members.length} healthy · index {number(status.commit_index)}
+          {healthy} of {status.members.length} healthy ·{" "}
+          {problems > 0 ? count(problems, "problem") : `index ${number(status.commit_index)}`}
         </p>
       </Figure>
       <Figure
@@ -45,7 +46,9 @@ export function Figures({ node: { status, rates, atMs }, diagnostics = {} }: Clu
         note="log entries per second"
       >
         <Bars
-          values={[...Array<undefined>(RATE_SAMPLES - rates.length).fill(undefined), ...rates]}
+          values={recentMinutes(diagnostics, "write", nowMs).map(
+            ({ operations }) => operations || undefined,
+          )}
         />
       </Figure>
       {latency("Write latency", "write")}

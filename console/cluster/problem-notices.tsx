@@ -10,7 +10,7 @@ const TONES = {
   warning: "info",
 } as const;
 
-/** The problems that this node and its leader report, and this node's set-aside data. */
+/** The problems of this node, its leader, and every member's application and files, and this node's set-aside data. */
 export function ProblemNotices({ node: { own, status } }: { readonly node: NodeState }) {
   const { items = 0 } = own.set_aside ?? {};
   return (
@@ -18,7 +18,7 @@ export function ProblemNotices({ node: { own, status } }: { readonly node: NodeS
       {status.problems.map(({ code, severity, cause, remedy, reported_by }) => (
         <Notice key={cause} tone={TONES[severity]}>
           <strong>{`${capitalize(code.replaceAll("_", " "))}: ${cause}`}</strong>
-          <p>{`${reported_by ? `Reported by ${reported_by}. ` : ""}${capitalize(remedy.text)}`}</p>
+          <p>{`${reported_by ? `Reported by ${reported_by}. ` : ""}Next: ${remedy.text}`}</p>
         </Notice>
       ))}
       {items > 0 && (

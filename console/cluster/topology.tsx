@@ -1,10 +1,13 @@
-import type { Member, RemoteRegion } from "../api/types.js";
+import { useState } from "preact/hooks";
+import { bytesText } from "../../pkg/base/bytes-text.js";
+import type { Member, MemberFiles, RemoteRegion } from "../api/types.js";
 import { hasRole, useSession } from "../app/session.js";
 import { Badge, Card, Facts, type Tone } from "../ui/card.js";
-import { type Confirmation, useConfirm } from "../ui/confirm.js";
+import { useConfirm } from "../ui/confirm.js";
 import { count, duration, number } from "../ui/format.js";
 import { ApplicationBadge } from "./application-badge.js";
 import type { ClusterProps } from "./figures.js";
+import { type Transfer, TransferOutcome, transferring } from "./transfer.js";
 
 const MODES = {
   standalone: "Standalone",
@@ -34,10 +37,26 @@ function lagText(entries: number | null, ms: number | null): string {
   return `${count(entries, "entry", "entries")}${ms ? `, ${duration(ms)}` : ""} behind`;
 }
 
+function linkText({ id, healthy, lag, lag_ms }: Member, { diagnostics }: ClusterProps): string {
+  return healthy || lag || diagnostics?.[id]?.health ? lagText(lag, lag_ms) : "no contact";
+}
+
+function fileFacts({ state, count: files, bytes, pending, lagMs, setAside }: MemberFiles) {
+  const lag = pending === 0 ? "none" : `${count(pending, "file")}, ${duration(lagMs)}`;
+  return [
+    ["Files", `${number(files)}, ${bytesText(bytes)}`],
+    ["File lag", state === "waiting" ? "not compared yet" : lag],
+    ...(setAside.length === 0 ? [] : [["Set aside", count(setAside.length, "set")] as const]),
+  ] as const;
+}
+
 /** The leader, with a link to each member and region that it replicates to. */
 export function Topology(props: ClusterProps) {
   const { own, status } = props.node;
+  const { api } = useSession();
   const [dialog, confirm] = useConfirm();
+  const [transfer, setTransfer] = useState<Transfer>();
+  const onLead = (member: Member) => confirm(transferring(api, status, member, setTransfer));
   const leader = status.members.find(({ id }) => id === status.leader?.id);
   const others = status.members
     .filter((member) => member !== leader)
@@ -52,17 +71,15 @@ export function Topology(props: ClusterProps) {
     <Card title="Members" note={note.filter(Boolean).join(" · ")}>
       <div class="topology">
         {leader ? (
-          <MemberBox {...props} member={leader} confirm={confirm} />
+          <MemberBox {...props} member={leader} onLead={onLead} />
         ) : (
           <div class="member vacant">No leader</div>
         )}
         <ul>
           {others.map((member) => (
             <li key={member.id} class={leader && member.healthy ? undefined : "broken"}>
-              <span class="link">
-                {member.healthy || member.lag ? lagText(member.lag, member.lag_ms) : "no contact"}
-              </span>
-              <MemberBox {...props} member={member} confirm={confirm} />
+              <span class="link">{leader ? linkText(member, props) : "no leader"}</span>
+              <MemberBox {...props} member={member} onLead={onLead} />
             </li>
           ))}
           {status.regions?.map((region) => (
@@ -70,6 +87,7 @@ export function Topology(props: ClusterProps) {
           ))}
         </ul>
       </div>
+      {transfer && <TransferOutcome {...transfer} status={status} />}
       {dialog}
     </Card>
   );
@@ -77,29 +95,17 @@ export function Topology(props: ClusterProps) {
 
 interface MemberProps extends ClusterProps {
   readonly member: Member;
-  confirm(confirmation: Confirmation): void;
+  onLead(member: Member): void;
 }
 
-function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }: MemberProps) {
-  const { api, identity } = useSession();
-  const { id, role, healthy, match_index: stored, application } = member;
+function MemberBox({ member, node: { own, status, urls }, diagnostics, onLead }: MemberProps) {
+  const { identity } = useSession();
+  const { id, role, healthy, match_index: stored, application, files } = member;
   const health = diagnostics?.[id]?.health;
   const reason = health?.reason || application?.cause || application?.problem;
   const isLeader = id === status.leader?.id;
   const term = isLeader ? status.term : health?.term;
   const canLead = !isLeader && healthy && status.leader !== null && role !== "learner";
-  const transfer = () =>
-    confirm({
-      title: `Transfer leadership to ${id}?`,
-      body: (
-        <p>
-          {status.leader?.id} stops accepting writes until {id} has caught up and taken over. No
-          acknowledged write is lost. Open transactions lose their locks.
-        </p>
-      ),
-      verb: "Transfer leadership",
-      action: () => api.post("admin/cluster/transfer-leadership", { target: id }),
-    });
   return (
     <article class={isLeader ? "member leader" : "member"} aria-label={`Member ${id}`}>
       <header>
@@ -117,6 +123,7 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }
           ...(application
             ? [["Application", <ApplicationBadge key={id} {...application} />] as const]
             : []),
+          ...(files ? fileFacts(files) : []),
         ]}
       />
       {reason && <p class="reason">{reason}</p>}
@@ -128,7 +135,7 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, confirm }
           urls.has(id) && <a href={`${urls.get(id)}/#cluster`}>Open console</a>
         )}
         {canLead && hasRole(identity, "admin") && (
-          <button type="button" class="small" onClick={transfer}>
+          <button type="button" class="small" onClick={() => onLead(member)}>
             Make leader
           </button>
         )}

@@ -1,41 +1,10 @@
-import type { ComponentChildren } from "preact";
-import type { EdgeSummary, NodeSummary } from "../../pkg/base/caption.js";
-import { ApiError } from "../api/client.js";
-import type { Json } from "../api/types.js";
 import { Badge } from "../ui/card.js";
 import { time } from "../ui/format.js";
 import { isMap } from "../values/entities.js";
-import { parseExactJson } from "../values/exact-json.js";
-import { literal } from "../values/literal.js";
+import { type Conflict, isReport, propertyOf, type Write } from "./conflict.js";
 import { EntityLink } from "./entity-link.js";
+import { keeping, OTHER_VALUE, type Resolution } from "./resolutions.js";
 import { fieldsOf, type Version, Versions } from "./versions.js";
-
-interface Write {
-  readonly origin: string;
-  readonly seq: number;
-  /** An HLC timestamp, which begins with the wall clock in milliseconds. */
-  readonly clock: string;
-  /** Absent for a removal. */
-  readonly value?: Json;
-}
-
-export interface Conflict {
-  readonly id: string;
-  readonly key: string;
-  readonly entity?: NodeSummary | EdgeSummary;
-  readonly field: string;
-  readonly kind: string;
-  readonly winner: Write;
-  readonly losers: readonly Write[];
-  readonly endedBy?: Write;
-}
-
-export interface Resolution {
-  readonly title: string;
-  readonly body: ComponentChildren;
-  /** The body of the request. */
-  choice(form: FormData): object;
-}
 
 const KINDS: Readonly<Record<string, string>> = {
   value: "concurrent writes",
@@ -47,99 +16,41 @@ const ENTITIES: Readonly<Record<string, string>> = { n: "Node", e: "Relationship
 
 const timeOf = ({ clock }: Write) => time(Number.parseInt(clock, 10));
 
-function contentOf({ field }: Conflict, { value }: Write): Version["content"] {
-  const isProperty = field.startsWith("property:");
-  if (value === undefined) return isProperty ? "Removed" : "Deleted";
-  if (isProperty) return new Map([[field.slice("property:".length), value]]);
-  const fields = isMap(value) ? fieldsOf(value) : undefined;
-  return fields?.size ? fields : new Map([[field, value]]);
+function contentOf(conflict: Conflict, { value }: Pick<Write, "value">): Version["content"] {
+  const property = propertyOf(conflict);
+  if (value === undefined) return property === undefined ? "Deleted" : "Removed";
+  const fields = property === undefined && isMap(value) ? fieldsOf(value) : undefined;
+  return fields?.size ? fields : new Map([[property ?? conflict.field, value]]);
 }
 
-function keeping(conflict: Conflict, write: Write): Resolution {
-  const { origin, seq, value } = write;
-  return {
-    title: `Keep the version of ${origin}?`,
-    body: <pre class="quote">{value === undefined ? "(deleted)" : literal(value)}</pre>,
-    choice: () => (write === conflict.winner ? { keep: "winner" } : { keep: "loser", origin, seq }),
-  };
+function badgeOf(conflict: Conflict, write: Write) {
+  const { winner, current, endedBy } = conflict;
+  if (isReport(conflict) || !(conflict.kind in KINDS)) return null;
+  if (endedBy === undefined) return write === winner && <Badge tone="accent">winner</Badge>;
+  const isCurrent = current && JSON.stringify(current.value) === JSON.stringify(write.value);
+  return isCurrent && <Badge tone="good">current</Badge>;
 }
 
-const OTHER_VALUE: Resolution = {
-  title: "Set another value",
-  body: (
-    <label>
-      Value as JSON
-      <textarea name="value" rows={3} required spellcheck={false} placeholder='"Cambridge"' />
-    </label>
-  ),
-  choice: (form) => ({ value: parseValue(String(form.get("value"))) }),
-};
-
-const invalidValue = (detail: string, hint: string) =>
-  new ApiError({ code: "INVALID", title: "Invalid value", detail, hint, outcome: "not_applied" });
-
-/** The server accepts no type tags in a resolution, and an untagged number would be rounded. */
-function parseValue(text: string): Json {
-  let value: Json;
-  try {
-    value = parseExactJson(text);
-  } catch (error) {
-    throw invalidValue(
-      (error as Error).message,
-      'Write a string in double quotes, such as "text".',
-    );
-  }
-  if (!hasTag(value)) return value;
-  throw invalidValue(
-    "A resolution cannot hold a date, an integer beyond 2^53 or a float such as 1.0.",
-    "SET the property in the Query view; that also ends the conflict.",
-  );
-}
-
-const hasTag = (value: Json): boolean =>
-  typeof value === "object" &&
-  value !== null &&
-  Object.entries(value).some(([key, item]) => key.startsWith("$") || hasTag(item));
-
-export function ConflictItem({
-  conflict,
-  onResolve,
-}: {
+interface ItemProps {
   readonly conflict: Conflict;
+  readonly listed: readonly Conflict[];
   onResolve(how: Resolution): void;
-}) {
-  const { id, key, field, kind, winner, losers, endedBy } = conflict;
+}
+
+export function ConflictItem({ conflict, listed, onResolve }: ItemProps) {
+  const { id, key, field, kind, winner, entity, other, endedBy } = conflict;
   // A violated constraint has no version to keep: it ends with a change of the data or the schema.
-  const entity = ENTITIES[key.charAt(0)];
   const isResolvable = endedBy === undefined && kind in KINDS;
-  const versions = [winner, ...losers].map((write) => ({
-    title: (
-      <>
-        {write.origin} {write === winner && <Badge tone="accent">winner</Badge>}
-      </>
-    ),
-    note: timeOf(write),
-    content: contentOf(conflict, write),
-    action: isResolvable && (
-      <button
-        type="button"
-        class="small"
-        aria-label={`Keep the version of ${write.origin}`}
-        onClick={() => onResolve(keeping(conflict, write))}
-      >
-        Keep this
-      </button>
-    ),
-  }));
+  const keep = (write: Write) => onResolve(keeping(conflict, write, listed));
   return (
     <article class="item" aria-label={id}>
       <header>
         <h3>
-          {entity ?? "Schema"} <code>{key.slice(2)}</code>
+          {ENTITIES[key.charAt(0)] ?? "Schema"} <code>{key.slice(2)}</code>
         </h3>
-        {conflict.entity && <EntityLink entity={conflict.entity} />}
+        {[entity, other].map((one) => one && <EntityLink key={one.id} entity={one} />)}
         <span class="muted grow">
-          {field.includes(":") && `${field.replace(":", " ")} · `}
+          {(isReport(conflict) || field.includes(":")) && `${field.replaceAll(":", " ")} · `}
           {KINDS[kind] ?? kind.replaceAll("_", " ")}
         </span>
         {endedBy && (
@@ -150,11 +61,48 @@ export function ConflictItem({
             Set another value
           </button>
         )}
+        {isResolvable && isReport(conflict) && (
+          <button type="button" class="small" onClick={() => keep(winner)}>
+            Mark as reviewed
+          </button>
+        )}
       </header>
-      <Versions versions={versions} />
+      <Versions versions={versionsOf(conflict, isResolvable && !isReport(conflict) && keep)} />
+      {isReport(conflict) && (
+        <p class="muted">
+          Both writes took effect, and nothing is undone. Correct the data in the Query view.
+        </p>
+      )}
       {!isResolvable && !endedBy && (
         <p class="muted">To end this conflict, change the data or the schema in the Query view.</p>
       )}
     </article>
   );
+}
+
+function versionsOf(conflict: Conflict, onKeep: false | ((write: Write) => void)): Version[] {
+  const { winner, losers, current } = conflict;
+  const writes = [winner, ...losers].map((write) => ({
+    title: (
+      <>
+        {write.origin} {badgeOf(conflict, write)}
+      </>
+    ),
+    note: timeOf(write),
+    content:
+      isReport(conflict) && write.value === undefined
+        ? "Also changed it"
+        : contentOf(conflict, write),
+    action: onKeep && (
+      <button
+        type="button"
+        class="small"
+        aria-label={`Keep the version of ${write.origin}`}
+        onClick={() => onKeep(write)}
+      >
+        Keep this
+      </button>
+    ),
+  }));
+  return current ? [...writes, { title: "Now", content: contentOf(conflict, current) }] : writes;
 }

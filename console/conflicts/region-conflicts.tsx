@@ -1,4 +1,4 @@
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 import { useResource } from "../api/use-resource.js";
 import { useSession } from "../app/session.js";
 import { Card } from "../ui/card.js";
@@ -6,7 +6,9 @@ import { useConfirm } from "../ui/confirm.js";
 import { Pager, useCursor } from "../ui/pager.js";
 import { Empty, Loaded, Notice } from "../ui/states.js";
 import { Tabs } from "../ui/tabs.js";
-import { type Conflict, ConflictItem, type Resolution } from "./conflict-item.js";
+import { type Conflict, isReport } from "./conflict.js";
+import { ConflictItem } from "./conflict-item.js";
+import type { Resolution } from "./resolutions.js";
 
 const POLL_MS = 2_000;
 const PAGE_ENTITIES = 25;
@@ -22,45 +24,51 @@ export function RegionConflicts() {
   );
 }
 
-function ConflictList({ state }: { readonly state: "open" | "ended" }) {
+/** Returns to the previous page when the last one has become empty. */
+function usePage(state: "open" | "ended") {
   const { api } = useSession();
   const cursor = useCursor();
   const path = `admin/conflicts?state=${state}&limit=${PAGE_ENTITIES}${cursor.parameter}`;
-  const page = useResource(
-    path,
-    () => api.get<{ conflicts: readonly Conflict[]; after?: string }>(path),
-    POLL_MS,
-  );
+  const load = () => api.get<{ conflicts: readonly Conflict[]; after?: string }>(path);
+  const page = useResource(path, load, POLL_MS);
+  const pager = cursor.pager(page.data?.after);
+  useLayoutEffect(() => {
+    if (page.data?.conflicts.length === 0) pager.onPrevious?.();
+  }, [page.data]);
+  return { page, pager };
+}
+
+function ConflictList({ state }: { readonly state: "open" | "ended" }) {
+  const { api } = useSession();
+  const { page, pager } = usePage(state);
   const [dialog, confirm] = useConfirm();
-  const [resolved, setResolved] = useState<string>();
-  const onResolve = ({ id }: Conflict, { title, body, choice }: Resolution) =>
+  const [resolved, setResolved] = useState<Conflict>();
+  const onResolve = (conflict: Conflict, { title, body, choice }: Resolution) =>
     confirm({
       title,
       body: (
         <>
           {body}
-          <p>
-            The resolution is a new write, which replaces the conflicting versions in every region.
-          </p>
+          <p>The resolution is a new write, which reaches every region.</p>
         </>
       ),
       verb: "Resolve",
       action: async (form) => {
         await api
-          .post(`admin/conflicts/${encodeURIComponent(id)}/resolve`, choice(form))
+          .post(`admin/conflicts/${encodeURIComponent(conflict.id)}/resolve`, choice(form))
           .finally(page.reload);
-        setResolved(id);
+        setResolved(conflict);
       },
     });
   return (
     <>
       {resolved && (
         <Notice tone="good">
-          Resolved <code>{resolved}</code>
+          {isReport(resolved) ? "Marked as reviewed" : "Resolved"} <code>{resolved.id}</code>
         </Notice>
       )}
       <Loaded resource={page}>
-        {({ conflicts, after }) => (
+        {({ conflicts }) => (
           <>
             {conflicts.length === 0 && (
               <Empty
@@ -77,10 +85,11 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
               <ConflictItem
                 key={conflict.id}
                 conflict={conflict}
+                listed={conflicts}
                 onResolve={(how) => onResolve(conflict, how)}
               />
             ))}
-            <Pager {...cursor.pager(after)} />
+            <Pager {...pager} />
           </>
         )}
       </Loaded>

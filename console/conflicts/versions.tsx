@@ -17,8 +17,10 @@ const STRUCTURE = ["labels", "type", "from", "to"];
 
 /** The labels, endpoints and properties of an entity or of a write to one. */
 export function fieldsOf(entity: JsonMap): Map<string, Json> {
-  const structure = STRUCTURE.filter((name) => name in entity).map(
-    (name) => [`<${name}>`, entity[name]!] as const,
+  // A conflict has a relationship's type and endpoints in `shape`.
+  const shape = isMap(entity.shape) ? entity.shape : entity;
+  const structure = STRUCTURE.filter((name) => name in shape).map(
+    (name) => [`<${name}>`, shape[name]!] as const,
   );
   const properties = Object.entries(isMap(entity.properties) ? entity.properties : {}).sort(
     ([a], [b]) => (a < b ? -1 : 1),

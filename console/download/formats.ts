@@ -40,8 +40,8 @@ const csvLine = (values: readonly Json[]): string => `${values.map(csvCell).join
 /** Null is an empty field and the empty string is `""`, as in `COPY` and `LOAD CSV`. */
 function csvCell(value: Json): string {
   if (value === null) return "";
-  const json = untagged(value);
   // A number is never a formula, although it may begin with a minus sign.
+  const json = Object(value).$float === undefined ? untagged(value) : literal(value);
   return csvField(json.startsWith('"') ? toSpreadsheet(JSON.parse(json)) : json, ",");
 }
 

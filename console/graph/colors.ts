@@ -10,9 +10,13 @@ const PALETTE = [
 ];
 const assigned = new Map<string, string>();
 
-/** Labels get the colours in order of first use, so the first eight are all distinct. */
+/** The golden angle keeps any number of hues apart. */
+const generated = (at: number): string =>
+  `oklch(${[0.52, 0.66, 0.8][at % 3]} 0.14 ${at * 137.508})`;
+
+/** Labels get distinct colours, in order of first use. */
 export function colorOf(label: string | undefined): string {
   if (label === undefined) return "#8d95a5";
-  if (!assigned.has(label)) assigned.set(label, PALETTE[assigned.size % PALETTE.length]!);
+  if (!assigned.has(label)) assigned.set(label, PALETTE[assigned.size] ?? generated(assigned.size));
   return assigned.get(label)!;
 }

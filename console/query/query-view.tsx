@@ -1,9 +1,10 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { hasRole, useSession } from "../app/session.js";
 import { Badge } from "../ui/card.js";
-import { count, duration, number, time } from "../ui/format.js";
+import { count, duration, number } from "../ui/format.js";
 import { Icon } from "../ui/icon.js";
 import { Empty, Loading } from "../ui/states.js";
+import { OpenTransaction } from "./open-transaction.js";
 import { OVERVIEW } from "./sample-graph.js";
 import { SaveButton } from "./save-button.js";
 import { ScriptPanel } from "./script-panel.js";
@@ -16,7 +17,7 @@ const PROGRESS_MS = 200;
 
 export function QueryView() {
   const workbench = useWorkbench();
-  const { state } = workbench.execution;
+  const { state, transaction } = workbench.execution;
   // Typing parameters must not render a large result again.
   const result = useMemo(
     () => state?.isRunning === false && <ScriptPanel key={state.startedMs} run={state.run} />,
@@ -30,7 +31,7 @@ export function QueryView() {
           {workbench.parameters.isShown && <Parameters {...workbench.parameters} />}
           <Toolbar workbench={workbench} />
         </section>
-        <OpenTransaction workbench={workbench} />
+        {transaction && <OpenTransaction transaction={transaction} workbench={workbench} />}
         <section class="card result" aria-label="Result">
           {state === undefined && <Welcome workbench={workbench} />}
           {state?.isRunning && <Progress {...state} />}
@@ -59,26 +60,6 @@ function Parameters({ text, setText, error }: Workbench["parameters"]) {
   );
 }
 
-function OpenTransaction({ workbench }: { readonly workbench: Workbench }) {
-  const { execution, endTransaction } = workbench;
-  if (execution.transaction === undefined) return null;
-  return (
-    <section class="notice warn transaction" aria-label="Open transaction">
-      <Icon name="lock" />
-      <div>
-        <strong>A transaction is open.</strong> If it stays idle, it is rolled back on{" "}
-        {time(execution.transaction.expires)}.
-      </div>
-      <button type="button" class="small" onClick={() => endTransaction(":rollback")}>
-        Roll back
-      </button>
-      <button type="button" class="small primary" onClick={() => endTransaction(":commit")}>
-        Commit
-      </button>
-    </section>
-  );
-}
-
 function Toolbar({ workbench }: { readonly workbench: Workbench }) {
   const { execution, parameters, run } = workbench;
   const isRunning = execution.state?.isRunning === true;
@@ -89,9 +70,12 @@ function Toolbar({ workbench }: { readonly workbench: Workbench }) {
         <Icon name="play" />
         Run
       </button>
-      <button type="button" onClick={isRunning ? execution.cancel : () => run("explain")}>
-        {isRunning && <Icon name="stop" />}
-        {isRunning ? "Cancel" : "Explain"}
+      <button type="button" aria-disabled={isRunning} onClick={() => run("explain")}>
+        Explain
+      </button>
+      <button type="button" aria-disabled={!isRunning} onClick={execution.cancel}>
+        <Icon name="stop" />
+        Cancel
       </button>
       <button
         type="button"
@@ -156,8 +140,8 @@ function Progress({ startedMs, run }: Execution) {
       <strong role="status">{run.isCancelled ? "Cancelling" : "Running"}</strong>
       <p>
         {duration(nowMs - startedMs)}
-        {run.inputCount > 1 &&
-          ` · ${number(run.steps.length)} of ${count(run.inputCount, "statement")} completed`}
+        {run.inputs.length > 1 &&
+          ` · ${number(run.steps.length)} of ${count(run.inputs.length, "statement")} completed`}
         {run.rowCount > 0 && ` · ${count(run.rowCount, "row")} received`}
       </p>
     </div>

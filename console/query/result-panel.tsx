@@ -81,6 +81,9 @@ function QueryFailure({ step, wasCancelled, isInScript }: ResultProps) {
   const problem = step.result.problem!;
   let outcome = OUTCOMES[problem.outcome];
   if (step.transaction?.state === "rolled back") outcome = "The transaction was rolled back.";
+  else if (step.transaction?.state === "abandoned")
+    outcome =
+      "The transaction will not commit. The node may hold its locks until its idle timeout.";
   else if (problem.outcome === "not_applied" && isInScript)
     outcome = "This statement changed nothing. The earlier ones were not undone.";
   if (wasCancelled) {

@@ -3,6 +3,7 @@ import type { Json } from "../api/types.js";
 import { Scroller } from "../ui/card.js";
 import { number } from "../ui/format.js";
 import { Notice } from "../ui/states.js";
+import { exactJsonText } from "../values/exact-json.js";
 import { literal } from "../values/literal.js";
 
 const CELL_CHARS_MAX = 1_000;
@@ -47,7 +48,7 @@ export function RowsTable({ columns, rows, first }: RowsProps & { readonly first
 /** The rows in the API's `exact` format, whose type tags keep 64-bit integers and dates intact. */
 export function RowsJson({ columns, rows }: RowsProps) {
   const records = rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]])));
-  const text = JSON.stringify(records, null, 2);
+  const text = exactJsonText(records as Json, 2);
   return (
     <>
       {text.length > JSON_CHARS_MAX && (

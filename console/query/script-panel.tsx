@@ -12,7 +12,7 @@ const PAGE_STEPS = 100;
 
 /** Lists the steps of a script above the result of the selected one. */
 export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
-  const { steps, inputCount, isCancelled } = run;
+  const { steps, inputs, isCancelled } = run;
   const [selected, setSelected] = useState(() => initialStep(steps));
   const [first, setFirst] = useState(selected - (selected % PAGE_STEPS));
   const list = useRef<HTMLOListElement>(null);
@@ -20,7 +20,7 @@ export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
     list.current?.querySelector("[aria-current=true]")?.scrollIntoView({ block: "nearest" });
   }, []);
   const step = steps[selected]!;
-  const isInScript = inputCount > 1;
+  const isInScript = inputs.length > 1;
   const result = (
     <ResultPanel key={selected} step={step} wasCancelled={isCancelled} isInScript={isInScript} />
   );
@@ -69,13 +69,14 @@ function initialStep(steps: readonly Step[]): number {
   return found < 0 ? steps.length - 1 : found;
 }
 
-function outcomeOf({ steps, inputCount, isCancelled }: ScriptRun): string {
+function outcomeOf({ steps, inputs, isCancelled }: ScriptRun): string {
   const last = steps.at(-1)!;
   const hasFailed = last.result.problem !== undefined;
-  const remaining = inputCount - steps.length;
-  if (!hasFailed && remaining === 0) return `${count(inputCount, "statement")} completed`;
+  const remaining = inputs.length - steps.length;
+  if (!hasFailed && remaining === 0) return `${count(inputs.length, "statement")} completed`;
+  const [where, { line }] = hasFailed ? ["at", last.input] : ["before", inputs[steps.length]!];
   return [
-    `${isCancelled ? "Cancelled" : "Stopped"} at line ${number(last.input.line)}`,
+    `${isCancelled ? "Cancelled" : "Stopped"} ${where} line ${number(line)}`,
     `${number(steps.length - Number(hasFailed))} completed`,
     ...(remaining > 0 ? [`${number(remaining)} not run`] : []),
   ].join(" · ");

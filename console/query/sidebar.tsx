@@ -12,6 +12,15 @@ const NAMES_MAX = 40;
 
 export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
   const { schema, history, browse, recall } = workbench;
+  const [dialog, confirm] = useConfirm();
+  const clear = () =>
+    confirm({
+      title: "Clear the history?",
+      body: <p>This deletes {count(history.statements.length, "statement")} from this browser.</p>,
+      verb: "Clear",
+      isDestructive: true,
+      action: async () => history.clear(),
+    });
   return (
     <aside class="sidebar">
       <section aria-label="Schema">
@@ -26,7 +35,7 @@ export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
         <header>
           <h2>History</h2>
           {history.statements.length > 0 && (
-            <button type="button" class="quiet" onClick={history.clear}>
+            <button type="button" class="quiet" onClick={clear}>
               Clear
             </button>
           )}
@@ -44,6 +53,7 @@ export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
           </button>
         ))}
       </section>
+      {dialog}
     </aside>
   );
 }
@@ -109,7 +119,10 @@ function SchemaNames({
         title="Property keys"
         names={schema.keys}
         onSelect={(name) =>
-          browse(`MATCH (n) WHERE n.${name} IS NOT NULL RETURN n.${name}, n LIMIT 25`)
+          browse(
+            `MATCH (n) WHERE n.${name} IS NOT NULL RETURN n.${name} AS value, n AS found LIMIT 25\nUNION ALL\n` +
+              `MATCH p = ()-[r]->() WHERE r.${name} IS NOT NULL RETURN r.${name} AS value, p AS found LIMIT 25`,
+          )
         }
       />
     </>

@@ -17,13 +17,19 @@ export function useExecution(api: Api) {
   const transaction = useRef<ExplicitTransaction | undefined>(undefined);
   const cancel = () => active.current?.cancel();
   useEffect(() => {
-    // An abandoned transaction would hold its locks until its idle timeout.
+    const open = () => active.current?.transaction ?? transaction.current;
+    const ask = (event: Event) => {
+      if (open()?.state === "open" && !open()?.hasEnded) event.preventDefault();
+    };
+    // A transaction that is left open would hold its locks until its idle timeout.
     const abandon = () => {
       cancel();
-      void (active.current?.transaction ?? transaction.current)?.rollback();
+      void open()?.abandon();
     };
+    addEventListener("beforeunload", ask);
     addEventListener("pagehide", abandon);
     return () => {
+      removeEventListener("beforeunload", ask);
       removeEventListener("pagehide", abandon);
       abandon();
     };
@@ -32,8 +38,8 @@ export function useExecution(api: Api) {
   /** @returns undefined if another script is running */
   const execute = async (script: Script): Promise<ScriptRun | undefined> => {
     if (active.current !== undefined) return undefined;
-    // The open transaction may write, so a read-only script runs outside it.
-    const isOutside = script.mode === "read";
+    // The open transaction may write, and any error would roll it back.
+    const isOutside = script.mode !== "write";
     const run = new ScriptRun(api, {
       ...script,
       transaction: isOutside ? undefined : transaction.current,

@@ -105,7 +105,9 @@ export function useWorkbench() {
     if (inputsOf(text).length === 0) return editor().focus();
     if (typeof parameters === "string") return setShowsParameters(true);
     history.add(text);
-    const offset = (await runScript(text, mode, parameters))?.errorOffset;
+    const last = await runScript(text, mode, parameters);
+    const offset =
+      last?.input.kind === "statement" ? last.result.problem?.position?.offset : undefined;
     if (offset !== undefined && editor().text === text) editor().markError(offset);
   }
 

@@ -7,6 +7,8 @@ import { withAliases } from "../../pkg/database/transfer/script/shell-commands.j
 export interface ScriptInput extends ShellInput {
   /** Where `text` begins in the script. */
   readonly offset: number;
+  /** The characters before it on its line. */
+  readonly indent: number;
 }
 
 /** Splits a script into statements and commands, as `nornicctl cypher` does. */
@@ -23,9 +25,9 @@ export function inputsOf(script: string): readonly ScriptInput[] {
   return [...inputs, ...splitter.end()].map((input) => {
     const from = Math.max(end, lineStarts[input.line - 1]!);
     // A command may have been rewritten from an alias, but it always begins its line.
-    if (input.kind === "command") return { ...input, offset: from };
+    if (input.kind === "command") return { ...input, offset: from, indent: 0 };
     const offset = script.indexOf(input.text, from);
     end = offset + input.text.length;
-    return { ...input, offset };
+    return { ...input, offset, indent: offset - lineStarts[input.line - 1]! };
   });
 }

@@ -25,8 +25,6 @@ export interface Step {
   readonly output?: Output;
   /** The explicit transaction in which the step ran. */
   readonly transaction: ExplicitTransaction | undefined;
-  /** The position of the error in the script. */
-  readonly errorOffset?: number;
 }
 
 /** Runs statements and commands in order, up to the first failure. */
@@ -53,8 +51,8 @@ export class ScriptRun implements CommandTarget {
     this.#transaction = script.transaction;
   }
 
-  get inputCount(): number {
-    return this.#script.inputs.length;
+  get inputs(): readonly ScriptInput[] {
+    return this.#script.inputs;
   }
 
   get isCancelled(): boolean {
@@ -68,14 +66,16 @@ export class ScriptRun implements CommandTarget {
 
   /** Never rejects: a failure is the `problem` of the last step. */
   async execute(): Promise<void> {
-    const { inputs, mode } = this.#script;
-    for (const input of inputs) {
+    for (const input of this.inputs) {
       const step = await this.#step(input);
       this.#keep(step);
       if (this.#hasExited) return;
       if (step.result.problem === undefined && !this.isCancelled) continue;
       // A later :commit must not apply a part of the script.
-      if (inputs.length > 1 && mode === "write") await this.transaction?.rollback();
+      const { transaction, inputs, steps } = this;
+      const ranIn = (one: Step) =>
+        one.input.kind === "statement" && one.transaction === transaction;
+      if (inputs.length > 1 && steps.some(ranIn)) await transaction?.abandon();
       return;
     }
   }
@@ -92,13 +92,13 @@ export class ScriptRun implements CommandTarget {
   }
 
   async read(statement: string): Promise<QueryResult> {
-    const result = await this.#run(statement, "read");
+    const result = await this.#run(statement, "read", this.transaction);
     if (result.problem !== undefined) throw new ApiError(result.problem);
     return result;
   }
 
   async begin(): Promise<void> {
-    if (this.transaction !== undefined)
+    if (this.transaction?.hasEnded === false)
       throw commandError("A transaction is already open.", "End it with :commit or :rollback.");
     this.#transaction = await ExplicitTransaction.begin(this.#api, this.#bookmark);
   }
@@ -116,8 +116,9 @@ export class ScriptRun implements CommandTarget {
   }
 
   async #step(input: ScriptInput): Promise<Step> {
-    const { mode, inputs } = this.#script;
-    const { transaction } = this;
+    const { mode } = this.#script;
+    // A plan needs no transaction, which its error would roll back.
+    const transaction = /^\s*EXPLAIN\b/i.test(input.text) ? undefined : this.transaction;
     const startedMs = performance.now();
     const stepOf = (result: QueryResult): Step => {
       return { input, result, transaction, elapsedMs: performance.now() - startedMs };
@@ -132,20 +133,20 @@ export class ScriptRun implements CommandTarget {
         return stepOf(failed(problemOf(error)));
       }
     }
-    // Blank lines in place of leading comments give an error the line number that the editor shows.
-    const padding = inputs.length === 1 ? "\n".repeat(input.line - 1) : "";
-    const statement = padding + (mode === "explain" ? explained(input.text) : input.text);
-    const step = stepOf(await this.#run(statement, mode === "read" ? "read" : "write"));
-    const offset = step.result.problem?.position?.offset;
-    if (offset === undefined) return step;
-    const added = statement.length - input.text.length;
-    return { ...step, errorOffset: input.offset + Math.max(0, offset - added) };
+    const statement = mode === "explain" ? explained(input.text) : input.text;
+    const result = await this.#run(statement, mode === "read" ? "read" : "write", transaction);
+    const problem = result.problem && inScript(result.problem, input, statement);
+    return stepOf(Object.assign(result, { problem }));
   }
 
-  async #run(statement: string, mode: QueryRequest["mode"]): Promise<QueryResult> {
+  async #run(
+    statement: string,
+    mode: QueryRequest["mode"],
+    transaction: ExplicitTransaction | undefined,
+  ): Promise<QueryResult> {
     const request = { statement, parameters: this.parameters, mode };
-    if (this.transaction !== undefined) {
-      const running = this.transaction.run(request, this.#cancellation.signal);
+    if (transaction !== undefined) {
+      const running = transaction.run(request, this.#cancellation.signal);
       return running.catch((error: unknown) => failed(problemOf(error)));
     }
     this.#query = new QueryRun(this.#api, this.#bookmark);
@@ -172,6 +173,20 @@ export class ScriptRun implements CommandTarget {
 }
 
 const failed = (problem: Problem): QueryResult => Object.assign(new ResultReader(), { problem });
+
+const POSITION = /\(line (\d+), column (\d+) \(offset: \d+\)\)/;
+
+/** Makes an error's position refer to the script instead of the `statement` that was sent. */
+function inScript(problem: Problem, input: ScriptInput, statement: string): Problem {
+  if (problem.position === undefined) return problem;
+  const added = statement.length - input.text.length;
+  const offset = input.offset + Math.max(0, problem.position.offset - added);
+  const detail = problem.detail.replace(POSITION, (_, line: string, column: string) => {
+    const shift = line === "1" ? input.indent - added : 0;
+    return `(line ${input.line + Number(line) - 1}, column ${Math.max(1, Number(column) + shift)})`;
+  });
+  return { ...problem, detail, position: { offset } };
+}
 
 /** The mode may follow query options, as in `CYPHER 5 runtime=slotted PROFILE`. */
 const MODE_PREFIX = /^\s*(?:CYPHER(?:\s+[\d.]+)?(?:\s+\w+\s*=\s*\w+)*\s+)?(?:EXPLAIN|PROFILE)\b/i;

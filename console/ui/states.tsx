@@ -1,7 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { Problem } from "../api/types.js";
 import type { Resource } from "../api/use-resource.js";
-import { capitalize } from "./format.js";
 import { Icon, type IconName } from "./icon.js";
 
 interface EmptyProps {
@@ -53,7 +52,7 @@ export function Failure({ problem, isWrite, outcomeText, onRetry }: FailureProps
       <Icon name="warning" />
       <div>
         <strong>{title}</strong>
-        {position ? <pre>{detail}</pre> : <p>{capitalize(detail)}</p>}
+        {position ? <pre>{detail}</pre> : <p>{detail}</p>}
         {hint && <p class="muted">{hint}</p>}
         {isWrite && <p class="muted">{outcomeText ?? OUTCOMES[outcome]}</p>}
       </div>

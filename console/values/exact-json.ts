@@ -30,8 +30,8 @@ function plainNumber(value: Json): Json {
 }
 
 /** The inverse of `parseExactJson`. A large FLOAT gets an exponent, or it would read as an INTEGER. */
-export function exactJsonText(value: Json): string {
-  return JSON.stringify(value).replace(STRING_OR_NUMBER, (token) =>
+export function exactJsonText(value: Json, indent?: number): string {
+  return JSON.stringify(value, null, indent).replace(STRING_OR_NUMBER, (token) =>
     token.startsWith('"') || Math.abs(Number(token)) <= Number.MAX_SAFE_INTEGER
       ? token
       : Number(token).toExponential(),

@@ -1,8 +1,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import pg from "pg";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import {
   button,
   ConsoleBrowser,
@@ -12,13 +14,15 @@ import {
   signIn,
   typeStatement,
 } from "../../harness/browser.js";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { HaPair } from "../../harness/ha-pair.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { startProxy } from "../../harness/peers/proxies.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { until, untilSucceeds } from "../../harness/until.js";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
 import { repetition } from "../../support/lane-sampling.js";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
@@ -27,11 +31,14 @@ const TOKENS = {
   read: "lesen-ä-0123456789abcdef",
   monitor: "monitor-0123456789abcdef",
 };
+const ALICE = `Basic ${Buffer.from("alice:pässword").toString("base64")}`;
+const TX = "/db/neo4j/query/v2/tx";
 const ENDLESS = "CREATE (:Unfinished) WITH 1 AS one CALL apoc.util.sleep(600000) RETURN one";
 
 let folder: string;
 let browser: ConsoleBrowser;
 let node: Nornicd;
+let sqlPort: number;
 
 const asAdmin = (route: string, body: object) =>
   httpRequest(node.url + route, "POST", body, { authorization: `Bearer ${TOKENS.admin}` });
@@ -81,6 +88,10 @@ describe("the console in Chromium", requires("chromium"), () => {
   beforeAll(async () => {
     folder = mkdtempSync(path.join(tmpdir(), "console-"));
     browser = await ConsoleBrowser.launch();
+    writeFileSync(
+      path.join(folder, "tokens"),
+      `admin alice ${TOKENS.admin}\nread ${MARKUP} ${TOKENS.read}\nmonitor watcher ${TOKENS.monitor}\n`,
+    );
   });
 
   afterEach(async () => {
@@ -96,14 +107,14 @@ describe("the console in Chromium", requires("chromium"), () => {
   // These tests share one node, and the first one loads the sample graph.
   describe("on one node", () => {
     beforeAll(async () => {
-      const tokens = path.join(folder, "tokens");
-      writeFileSync(
-        tokens,
-        `admin alice ${TOKENS.admin}\nread ${MARKUP} ${TOKENS.read}\nmonitor watcher ${TOKENS.monitor}\n`,
-      );
+      [sqlPort] = await freePorts(1);
       node = await startNornicd({
         dataDir: path.join(folder, "one"),
-        environment: { NORNICDB_AUTH_TOKENS_FILE: tokens },
+        environment: {
+          NORNICDB_AUTH_TOKENS_FILE: path.join(folder, "tokens"),
+          NORNICDB_SQL_ENABLED: "true",
+          NORNICDB_SQL_ADDR: `127.0.0.1:${sqlPort}`,
+        },
       });
     });
 
@@ -114,6 +125,8 @@ describe("the console in Chromium", requires("chromium"), () => {
       const { keyboard } = page;
       await signIn(page, "alice", "wrong");
       await sees(page, "Sign-in failed");
+      // A server's text may begin with a name, so it keeps its case.
+      await sees(page, /^wrong user/);
       await signIn(page, "alice", TOKENS.admin);
       await activate(page, button(page, "Load sample graph"));
       await sees(region(page, "Schema"), "15 nodes · 17 relationships");
@@ -140,6 +153,12 @@ describe("the console in Chromium", requires("chromium"), () => {
 
       await page.reload();
       await sees(region(page, "History"), "MATCH (n:Norn) RETURN n ORDER BY n.name");
+      await button(region(page, "Schema"), "hall").click();
+      await sees(region(page, "Result"), "3 nodes · ");
+      await button(region(page, "History"), "Clear").click();
+      await sees(page.getByRole("dialog"), "This deletes 1 statement");
+      await confirm(page, "Clear");
+      await sees(region(page, "History"), "No statements yet.");
       await activate(page, button(page, "Sign out"));
       await page.reload();
       await button(page, "Sign in").waitFor();
@@ -183,6 +202,12 @@ describe("the console in Chromium", requires("chromium"), () => {
       const { body } = await httpRequest(`${node.url}/whoami`, "GET", undefined, { authorization });
       expect(body).toMatchObject({ name: "grace", role: "read" });
 
+      await rowsOf("ALTER USER grace SET PASSWORD CHANGE REQUIRED");
+      await button(page, "Sign in").waitFor();
+      await signIn(page, "grace", "second-password");
+      await choose("third-password", "third-password");
+      await button(page, "Sign out").waitFor();
+
       await rowsOf("DROP USER grace");
       await button(page, "Sign in").waitFor();
     });
@@ -193,7 +218,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       await page.getByLabel("Parameters as JSON").fill('{"big": 9223372036854775806, "f": 2.0}');
       await runStatement(
         page,
-        "RETURN $big + 1 AS a, -9007199254740993 AS b, $f AS c, 'password' AS d",
+        "RETURN $big + 1 AS a, -9007199254740993 AS b, $f AS c, 'password' AS d, 1e20 AS e",
       );
       await sees(page, "1 row");
       expect(await page.getByRole("cell").allTextContents()).toEqual([
@@ -201,9 +226,11 @@ describe("the console in Chromium", requires("chromium"), () => {
         "-9007199254740993",
         "2.0",
         '"password"',
+        "1e+20",
       ]);
       await page.getByRole("tab", { name: "JSON" }).click();
       await sees(page, '"$int": "9223372036854775807"');
+      await sees(page, '"e": 1e+20');
       expect(await page.evaluate("JSON.stringify(localStorage)")).not.toContain("password");
 
       await runStatement(page, "PROFILE MATCH (g:God) RETURN g.name");
@@ -242,6 +269,7 @@ describe("the console in Chromium", requires("chromium"), () => {
           "CREATE (c:C {s: ';'}) RETURN $zip, $day, $n; RETURN missing;\nCREATE (:C)",
       );
       await sees(script, "Stopped at line 5 · 4 completed · 1 not run");
+      await sees(page.getByRole("alert"), "(line 5, column 53)");
       expect(await page.locator(".cm-line .error").textContent()).toBe("missing");
       await script.getByRole("button", { name: /1 node created/ }).click();
       const values = ['"01234"', 'date("2026-01-31")', "1e+20"];
@@ -270,6 +298,19 @@ describe("the console in Chromium", requires("chromium"), () => {
       await button(page, "Cancel").click();
       await sees(script, "Cancelled at line 1 · 0 completed · 1 not run");
       expect(await count()).toEqual([[3]]);
+
+      await page.route(
+        /tag=/,
+        async (route) => {
+          const response = await route.fetch();
+          await button(page, "Cancel").click();
+          await route.fulfill({ response });
+        },
+        { times: 1 },
+      );
+      await runStatement(page, "CREATE (:C);\nCREATE (:C)");
+      await sees(script, "Cancelled before line 2 · 1 completed · 1 not run");
+      expect(await count()).toEqual([[4]]);
     });
 
     it("keeps a transaction open between runs, and rolls it back on an error or at sign-out", async () => {
@@ -319,9 +360,111 @@ describe("the console in Chromium", requires("chromium"), () => {
       await rowsOf(
         "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery WHERE NOT currentQuery STARTS WITH 'SHOW' TERMINATE TRANSACTIONS id YIELD message RETURN message",
       );
-      await commit.click();
+      await sees(region(page, "Open transaction"), "The transaction has ended.");
+      await runStatement(page, "CREATE (:Payment)");
       await sees(page.getByRole("alert"), "The transaction was rolled back.");
       expect(await rowsOf("MATCH (n:Payment) RETURN count(n)")).toEqual([[1]]);
+    });
+
+    it("loses no transaction by accident, and reports only a rollback that the node has confirmed", async () => {
+      const page = await openAs("admin");
+      const banner = region(page, "Open transaction");
+      const alert = region(page, "Result").getByRole("alert");
+      await runStatement(page, ":begin\nCREATE (:Draft)");
+      await banner.waitFor();
+      await runStatement(page, ":begin\nCREATE (:Draft)");
+      await sees(alert, "A transaction is already open.");
+      await typeStatement(page, "RETURN first");
+      await button(page, "Explain").click();
+      await sees(alert, "(line 1, column 8)");
+      await runStatement(page, "EXPLAIN RETURN second");
+      await sees(alert, "`second`");
+      await Promise.all([page.waitForEvent("dialog"), page.evaluate("location.reload()")]);
+      expect(browser.incidents.splice(0)).toEqual(["dialog: "]);
+
+      await page.context().setOffline(true);
+      await button(banner, "Roll back").click();
+      await sees(alert, "may still hold the transaction");
+      await page.context().setOffline(false);
+      await runStatement(page, "MATCH (n:Draft) RETURN 'own ' + count(n)");
+      await sees(page.getByRole("cell"), "own 1");
+
+      await runStatement(page, ENDLESS);
+      await sees(page.getByRole("status"), "Running");
+      for (const name of ["Commit", "Roll back"])
+        expect(await button(banner, name).isDisabled()).toBe(true);
+      await button(page, "Cancel").click();
+      await sees(page, "Cancelled. The transaction was rolled back.");
+    });
+
+    it("takes a double click as one action, and keeps the report of committed batches", async () => {
+      const page = await openAs("admin");
+      const requests: string[] = [];
+      page.on("request", (one) => one.url().includes("tag=") && requests.push(one.url()));
+      const doubleClick = async (name: string, shown: string) => {
+        await button(page, name).click();
+        await sees(region(page, "Result"), shown);
+        await page.mouse.down({ clickCount: 2 });
+        await page.mouse.up({ clickCount: 2 });
+      };
+      await typeStatement(page, "CREATE (:Double)");
+      await doubleClick("Run", "1 node created");
+      await runStatement(
+        page,
+        "UNWIND [0, 600000] AS ms CALL (ms) { CALL apoc.util.sleep(ms) CREATE (:Double) } IN TRANSACTIONS OF 1 ROW",
+      );
+      await until(
+        "a batch is committed",
+        async () => (await rowsOf("MATCH (n:Double) RETURN n")).length === 2,
+      );
+      await show(page, "Activity");
+      await button(
+        region(page, "Running").getByRole("row").filter({ hasText: "UNWIND" }),
+        "Terminate",
+      ).click();
+      await sees(page.getByRole("dialog"), "Batches that IN TRANSACTIONS has committed stay.");
+      await confirm(page, "Cancel");
+      await show(page, "Query");
+      await doubleClick("Cancel", "Some batches were committed");
+      await show(page, "Cluster");
+      await sees(page, "1 of 1 healthy");
+      expect(await region(page, "Throughput").locator(".bars > *").count()).toBe(30);
+      expect(requests).toHaveLength(2);
+    });
+
+    it("shows a transaction's age, and does not terminate its connection's next one", async () => {
+      const sql = new pg.Client({
+        host: "127.0.0.1",
+        port: sqlPort,
+        user: "alice",
+        password: TOKENS.admin,
+      });
+      await sql.connect();
+      onTestFinished(() => sql.end());
+      await sql.query("BEGIN");
+      const page = await openAs("admin");
+      await show(page, "Activity");
+      const row = region(page, "Running").getByRole("row").filter({ hasText: "'first'" });
+      await repeatUntil("the busy transaction is 2 s old", async () => {
+        await sql.query("SELECT 'first'");
+        return row.getByText(/^([2-9]|\d\d+)\.\d s$/).isVisible();
+      });
+      await button(row, "Terminate").click();
+      await sql.query("COMMIT; BEGIN; SELECT 'second'");
+      await confirm(page, "Terminate");
+      await sees(page.getByRole("dialog"), "it may have ended");
+      expect((await sql.query("COMMIT")).command).toBe("COMMIT");
+    });
+
+    it("gives each label of a drawing its own colour", async () => {
+      const page = await openAs("admin");
+      const nodes = [..."ABCDEFGHIJKL"].map((label) => `(${label}:Colour${label})`);
+      await runStatement(page, `:begin\nCREATE ${nodes} RETURN *;\n:rollback`);
+      await sees(page, "12 nodes · 0 relationships");
+      const fills = await page
+        .locator(".node circle[fill]")
+        .evaluateAll((all) => all.map((one) => getComputedStyle(one).fill));
+      expect(new Set(fills).size).toBe(12);
     });
 
     it("downloads every row and value, in a transaction too, and keeps formulas as text", async () => {
@@ -467,7 +610,7 @@ describe("the console in Chromium", requires("chromium"), () => {
 
       const holding =
         "MATCH (g:God {name: 'Thor'}) SET g.age = 1 WITH g CALL apoc.util.sleep(600000) RETURN g";
-      await asAdmin("/db/neo4j/query/v2/tx", {
+      await asAdmin(TX, {
         statement: "MATCH (g:God {name: 'Odin'}) SET g.eyes = 2",
       });
       const waiter = rowsOf("MATCH (g:God {name: 'Odin'}) SET g.eyes = 1 RETURN g.eyes");
@@ -530,6 +673,49 @@ describe("the console in Chromium", requires("chromium"), () => {
     });
   });
 
+  it("serves a reader with a token over TLS, reports the idle timeout, and says how long sign-ins are limited", async () => {
+    const { certificate, key } = await issueCertificate(await makeAuthority("ours"), "n1");
+    for (const [name, text] of Object.entries({ certificate, key }))
+      writeFileSync(path.join(folder, name), text);
+    const secure = await startNornicd({
+      dataDir: path.join(folder, "tls"),
+      environment: {
+        NORNICDB_AUTH_TOKENS_FILE: path.join(folder, "tokens"),
+        NORNICDB_QUERY_IDLE_TIMEOUT: "1s",
+        NORNICDB_TLS_ENABLED: "true",
+        NORNICDB_TLS_CERT_FILE: path.join(folder, "certificate"),
+        NORNICDB_TLS_KEY_FILE: path.join(folder, "key"),
+      },
+    });
+    onTestFinished(async () => void (await secure.kill("SIGKILL")));
+    // The browser has no way to trust the test's authority.
+    const page = await browser.open(secure.url, { ignoreHTTPSErrors: true });
+    expect(page.url()).toMatch(/^https:/);
+    await signIn(page, "", TOKENS.read);
+    await sees(page, "A user with the role write can load a sample graph here.");
+    await runStatement(page, "CREATE ()");
+    await sees(page, "Permission denied");
+    await runStatement(page, ENDLESS.replace("CREATE (:Unfinished) ", ""));
+    await button(page, "Cancel").click();
+    await sees(page, "Cancelled. Nothing was changed.");
+    await runStatement(page, ":begin");
+    await button(region(page, "Open transaction"), "Dismiss").click();
+    await sees(page, "Transaction rolled back");
+    await show(page, "Cluster");
+    await sees(page, "1 of 1 healthy");
+    expect(await button(page, "Verify now").count()).toBe(0);
+
+    await button(page, "Sign out").click();
+    let attempts = 0;
+    await repeatUntil("sign-ins are limited", async () => {
+      const response = page.waitForResponse(/whoami/);
+      await signIn(page, "", `wrong-${attempts++}`);
+      await page.locator("[type=submit][aria-disabled=false]").waitFor();
+      return (await response).status() === 429;
+    });
+    await sees(page, "try again in 6 s");
+  });
+
   // These tests share one cluster, and the last one kills two of its nodes.
   describe("on a Raft cluster", () => {
     const ids = ["n1", "n2", "n3"];
@@ -546,6 +732,50 @@ describe("the console in Chromium", requires("chromium"), () => {
     });
 
     afterAll(() => cluster?.close());
+
+    it("shows a lock wait on a member that has not written, and cancels the waiter through a follower", async () => {
+      const leader = await cluster.leader();
+      const [first, second] = ids.filter((id) => id !== leader).map((id) => cluster.node(id).url);
+      const post = (route: string, body: object) =>
+        httpRequest(first + route, "POST", body, { authorization: ALICE });
+      await post("/query", { statement: "CREATE (:Lock)" });
+      const { body } = await post(TX, { statement: "MATCH (n:Lock) SET n.by = 'holder'" });
+      const [waiter, watcher] = [
+        await browser.open(first),
+        await browser.open(`${second}/#activity`),
+      ];
+      for (const page of [waiter, watcher]) await signIn(page, "alice", "pässword");
+      await runStatement(waiter, "MATCH (n:Lock) SET n.by = 'waiter'");
+      for (const name of ["'waiter'", "'holder'"]) await sees(region(watcher, "Lock waits"), name);
+      await button(waiter, "Cancel").click();
+      await sees(waiter, "Cancelled. Nothing was changed.");
+      await sees(watcher, "No transaction waits for a lock");
+      const last = await post(`${TX}/${body.transaction.id}/commit`, {
+        statement: "MATCH (n:Lock) RETURN n.by",
+      });
+      expect(last.body.data.values).toEqual([["holder"]]);
+    });
+
+    it("runs a transaction and cancels a statement behind nginx", requires("nginx"), async () => {
+      const proxy = await startProxy(
+        "nginx",
+        folder,
+        ids.map((id) => cluster.node(id).url),
+      );
+      onTestFinished(() => proxy.close());
+      const page = await browser.open(proxy.url);
+      await signIn(page, "alice", "pässword");
+      await runStatement(page, ":begin\nCREATE (:Proxied);\nCREATE (:Proxied)");
+      await button(region(page, "Open transaction"), "Commit").click();
+      await sees(page, "Transaction committed");
+      await runStatement(page, ENDLESS);
+      await button(page, "Cancel").click();
+      await sees(page, "Cancelled. Nothing was changed.");
+      await runStatement(page, "MATCH (n:Proxied|Unfinished) RETURN 'found ' + count(n)");
+      await sees(page.getByRole("cell"), "found 2");
+      await show(page, "Cluster");
+      await sees(page, "3 of 3 healthy");
+    });
 
     it("manages a user, runs a transaction and connects its nodes through a follower", async () => {
       const { url } = cluster.node(await cluster.follower());
@@ -582,12 +812,19 @@ describe("the console in Chromium", requires("chromium"), () => {
       await signIn(page, "alice", "pässword");
       await sees(region(page, "Verification"), "equal");
       await sees(region(page, "Backup"), "archiving");
+      await page.getByLabel(`Member ${last}`).getByRole("link").click();
+      await signIn(page, "alice", "pässword");
+      await button(page, "Sign out").click();
+      await page.goBack();
+      await sees(page, new URL(cluster.node(first).url).host);
+      await signIn(page, "alice", "pässword");
 
       await button(page.getByLabel(`Member ${target}`), "Make leader").click();
       await sees(page.getByRole("dialog"), `Transfer leadership to ${target}?`);
       expect(await cluster.leader()).toBe(first);
       await confirm(page, "Transfer leadership");
       await sees(region(page, "Timeline"), `${target} became leader ${first} handed over`);
+      await sees(region(page, "Members"), `${target} is leader.`);
 
       await cluster.kill(target);
       const elected = await cluster.leader();
@@ -601,85 +838,167 @@ describe("the console in Chromium", requires("chromium"), () => {
       await page.getByRole("link", { name: `Open ${last}` }).click();
       await signIn(page, "alice", "pässword");
       await sees(page, "writes are blocked");
+      expect(await page.locator(".link").allTextContents()).toEqual(Array(3).fill("no leader"));
       expect(page.url()).toBe(`${cluster.node(last).url}/#cluster`);
     });
   });
 
-  it("resolves conflicts between two regions", async () => {
-    const cluster = await RegionsCluster.make(path.join(folder, "regions"), {
-      nodes: { eu: 1, us: 1 },
-    });
-    onTestFinished(() => cluster.close());
-    await cluster.startAll();
-    cluster.cut();
-    for (const id of ["ada", "bob"]) {
-      await cluster.put("eu1", id, { city: MARKUP });
-      await cluster.put("us1", id, { city: "Ockham" });
-    }
-    cluster.heal();
-    const { winner, losers } = await cluster.conflict("eu1", "ada");
-    const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
-    const ada = page.getByRole("article", { name: "n:ada" });
-    await ada.waitFor();
-    expect(await ada.getByRole("definition").allTextContents()).toEqual([
-      `"${winner.value}"`,
-      `"${losers[0].value}"`,
-    ]);
-    await button(ada, `Keep the version of ${losers[0].origin}`).click();
-    await confirm(page, "Resolve");
-    await cluster.waitForProperties("us1", "ada", { city: losers[0].value });
+  // These tests share two regions. The first two leave no conflict open.
+  describe("in two regions", () => {
+    let cluster: RegionsCluster;
+    const query = async (id: string, statement: string) => {
+      const { status, body } = await cluster.request(id, "/query", "POST", { statement });
+      expect(status, body.detail).toBe(200);
+      return body.rows;
+    };
 
-    await button(page.getByRole("article", { name: "n:bob" }), "Set another value").click();
-    await page.getByLabel("Value as JSON").fill("9007199254740993");
-    await confirm(page, "Resolve");
-    await sees(page.getByRole("dialog"), "cannot hold a date, an integer beyond 2^53");
-    await page.getByLabel("Value as JSON").fill('"Cambridge"');
-    await confirm(page, "Resolve");
-    await sees(page, "No open conflicts");
-    await cluster.waitForProperties("us1", "bob", { city: "Cambridge" });
-    await show(page, "Cluster");
-    await sees(page.getByLabel("Region us"), "streaming");
-  });
-
-  it("names the entity of each conflict, and links to it", async () => {
-    const cluster = await RegionsCluster.make(path.join(folder, "captions"), {
-      nodes: { eu: 1, us: 1 },
+    beforeAll(async () => {
+      cluster = await RegionsCluster.make(path.join(folder, "regions"), {
+        nodes: { eu: 1, us: 1 },
+      });
+      await cluster.startAll();
     });
-    onTestFinished(() => cluster.close());
-    await cluster.startAll();
-    const query = async (id: string, statement: string) =>
-      expect((await cluster.request(id, "/query", "POST", { statement })).status).toBe(200);
-    await query(
-      "eu1",
-      `CREATE (:Person {token: "t", name: "Ada", nick: "Countess"})-[:KNOWS]->(:Person {name: "Bob"}),
+
+    afterAll(() => cluster?.close());
+
+    it("resolves conflicts between two regions", async () => {
+      cluster.cut();
+      for (const id of ["ada", "bob"]) {
+        await cluster.put("eu1", id, { city: MARKUP });
+        await cluster.put("us1", id, { city: "Ockham" });
+      }
+      cluster.heal();
+      const { winner, losers } = await cluster.conflict("eu1", "ada");
+      const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+      const ada = page.getByRole("article", { name: "n:ada" });
+      await ada.waitFor();
+      expect(await ada.getByRole("definition").allTextContents()).toEqual([
+        `"${winner.value}"`,
+        `"${losers[0].value}"`,
+      ]);
+      await button(ada, `Keep the version of ${losers[0].origin}`).click();
+      await confirm(page, "Resolve");
+      await cluster.waitForProperties("us1", "ada", { city: losers[0].value });
+
+      await button(page.getByRole("article", { name: "n:bob" }), "Set another value").click();
+      await page.getByLabel("Value as JSON").fill("9007199254740993");
+      await confirm(page, "Resolve");
+      await sees(page.getByRole("dialog"), "cannot hold a date, an integer beyond 2^53");
+      await page.getByLabel("Value as JSON").fill('"Cambridge"');
+      await confirm(page, "Resolve");
+      await sees(page, "No open conflicts");
+      await cluster.waitForProperties("us1", "bob", { city: "Cambridge" });
+      await show(page, "Cluster");
+      await sees(page.getByLabel("Region us"), "streaming");
+    });
+
+    it("announces every change of a resolution, shows what was kept, and leaves an emptied page", async () => {
+      const ids = Array.from({ length: 26 }, (_, at) => `p${at + 10}`);
+      cluster.cut();
+      for (const id of ids) {
+        await cluster.put("eu1", id, { city: "Turin", zip: 10100 });
+        await cluster.put("us1", id, { city: "Ockham", zip: 23 });
+      }
+      cluster.heal();
+      const [loser] = (await cluster.conflict("eu1", "p35")).losers;
+      const kept =
+        loser.origin === "eu" ? { city: "Turin", zip: 10100 } : { city: "Ockham", zip: 23 };
+      const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+      const city = (id: string) => page.getByRole("article", { name: `n:${id}/property:city` });
+      await button(page, "Next page").click();
+      await button(city("p35"), `Keep the version of ${loser.origin}`).click();
+      const announced = await page.getByRole("dialog").locator("pre").textContent();
+      expect(announced).toBe(`city: "${kept.city}"\nzip: ${kept.zip}`);
+      await confirm(page, "Resolve");
+      await cluster.waitForProperties("us1", "p35", kept);
+
+      await button(city("p10"), "Set another value").click();
+      await page.getByLabel("Value as JSON").fill("null");
+      await confirm(page, "Resolve");
+      await city("p10").waitFor({ state: "detached" });
+      expect(Object.keys(await cluster.properties("eu1", "p10"))).toEqual(["zip"]);
+
+      await page.getByRole("tab", { name: "Resolved" }).click();
+      await sees(city("p35"), `${loser.origin} current`);
+      await sees(city("p10"), "Removed");
+      expect(await page.getByText("winner").count()).toBe(0);
+      const { out } = await cluster.ctl("eu1", "conflicts", "list", "--ended");
+      expect(out).toMatch(new RegExp(`^n:p35/property:city.* {2}"${kept.city}"$`, "m"));
+      await query("eu1", "MATCH (n) DELETE n");
+      await cluster.converged();
+    });
+
+    it("names the entity of each conflict, and links to it", async () => {
+      await query(
+        "eu1",
+        `CREATE (:Person {token: "t", name: "Ada", nick: "Countess"})-[:KNOWS]->(:Person {name: "Bob"}),
         (:City {title: "Tu\u202erin"})`,
-    );
-    await cluster.put("eu1", "last");
-    await cluster.waitForProperties("us1", "last", {});
-    cluster.cut();
-    for (const id of ["eu1", "us1"])
-      await query(id, `MATCH (n {name: "Ada"})-[r]->() SET n.city = "${id}", r.since = "${id}"`);
-    await query("eu1", "MATCH (n:City) SET n.size = 1");
-    await query("us1", "MATCH (n:City) DELETE n");
-    cluster.heal();
-    await until("all are listed", async () => (await cluster.conflicts("eu1")).length === 3);
-    const knows = '(:Person "Ada")-[:KNOWS]->(:Person "Bob")';
-    const { out } = await cluster.ctl("eu1", "conflicts", "list");
-    expect(out.match(/(?<= [ne]:\S+ )\(.*?\)(?= {2})/g)?.sort()).toEqual([
-      '(:City "Tu\\u{202e}rin")',
-      '(:Person "Ada")',
-      knows,
-    ]);
+      );
+      await cluster.put("eu1", "last");
+      await cluster.waitForProperties("us1", "last", {});
+      cluster.cut();
+      for (const id of ["eu1", "us1"])
+        await query(id, `MATCH (n {name: "Ada"})-[r]->() SET n.city = "${id}", r.since = "${id}"`);
+      await query("eu1", "MATCH (n:City) SET n.size = 1");
+      await query("us1", "MATCH (n:City) DELETE n");
+      cluster.heal();
+      await until("all are listed", async () => (await cluster.conflicts("eu1")).length === 3);
+      const knows = '(:Person "Ada")-[:KNOWS]->(:Person "Bob")';
+      const { out } = await cluster.ctl("eu1", "conflicts", "list");
+      expect(out.match(/(?<= [ne]:\S+ )\(.*?\)(?= {2})/g)?.sort()).toEqual([
+        '(:City "Tu\\u{202e}rin")',
+        '(:Person "Ada")',
+        knows,
+      ]);
 
-    const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
-    await sees(page.locator("body"), '(:City "Tu\\u{202e}rin")');
-    expect(await page.content()).not.toContain("\u202e");
-    await show(page, '(:Person "Ada")');
-    await sees(region(page, "Result"), "Ada");
-    await page.evaluate(`localStorage.setItem("nornic.captions", '[["Person","property:nick"]]')`);
-    await show(page, "Conflicts");
-    await show(page, knows.replace("Ada", "Countess"));
-    await sees(region(page, "Result"), "KNOWS");
+      const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+      await sees(page.locator("body"), '(:City "Tu\\u{202e}rin")');
+      expect(await page.content()).not.toContain("\u202e");
+      await show(page, '(:Person "Ada")');
+      await sees(region(page, "Result"), "Ada");
+      await page.evaluate(
+        `localStorage.setItem("nornic.captions", '[["Person","property:nick"]]')`,
+      );
+      await show(page, "Conflicts");
+      await show(page, knows.replace("Ada", "Countess"));
+      await sees(region(page, "Result"), "KNOWS");
+    });
+
+    it("offers no choice where nothing is undone, and names both entities of a violation", async () => {
+      await query("eu1", "CREATE CONSTRAINT FOR (u:User) REQUIRE u.email IS UNIQUE");
+      await query(
+        "eu1",
+        "CREATE (:Item {name: 'Lamp', stock: 1}), (:Team {name: 'Red'}), (:Fan {name: 'Eve'})",
+      );
+      await cluster.converged();
+      cluster.cut();
+      for (const id of ["eu1", "us1"]) {
+        await query(id, "MATCH (i:Item) WHERE i.stock > 0 SET i.stock = i.stock - 1");
+        await query(id, `CREATE (:User {name: '${id}', email: 'same'})`);
+      }
+      await query("eu1", "MATCH (f:Fan), (t:Team) CREATE (f)-[:LIKES]->(t)");
+      await query("us1", "MATCH (t:Team) DELETE t");
+      cluster.heal();
+      await cluster.converged();
+      const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+      const card = (hasText: string) => page.getByRole("article").filter({ hasText });
+      for (const id of ["eu1", "us1"]) await sees(card("unique violation"), `(:User "${id}")`);
+      await sees(card("deleted node"), '(:Fan "Eve")-[:LIKES]->(:Team "Red")');
+
+      await sees(card("Lamp"), "nothing is undone");
+      expect(await card("Lamp").getByRole("definition").allTextContents()).toEqual([
+        "0",
+        "0",
+        "-1",
+      ]);
+      expect(await card("Lamp").getByRole("button").allTextContents()).toEqual([
+        "Mark as reviewed",
+      ]);
+      await button(card("Lamp"), "Mark as reviewed").click();
+      await confirm(page, "Resolve");
+      await card("Lamp").waitFor({ state: "detached" });
+      expect(await query("eu1", "MATCH (i:Item) RETURN i.stock")).toEqual([[-1]]);
+    });
   });
 
   it("compares a salvaged write with the current value, and replays it", async () => {

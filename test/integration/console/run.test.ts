@@ -1,34 +1,65 @@
+import { renameSync, truncateSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { ConsoleBrowser, region, sees } from "../../harness/browser.js";
+import { button, ConsoleBrowser, region, sees } from "../../harness/browser.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { requires } from "../../harness/prerequisites.js";
 import { SERVER, Server, servingFirst } from "../../harness/served.js";
 
 it(
-  "shows where the application of `run` serves, and why it fails",
+  "shows where the application of `run` serves, why it fails, and every member's files",
   requires("chromium"),
   async () => {
     const browser = await ConsoleBrowser.launch();
     onTestFinished(() => browser.close());
-    const environments = await clusterEnvironments("raft");
+    const environments = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
     const servers = await Promise.all(environments.map((env) => Server.create(env)));
     for (const server of servers) server.run(SERVER);
-    const [, follower] = await servingFirst(servers);
+    const [leader, follower, other] = await servingFirst(servers);
     const page = await browser.open(`http://${follower.settings.NORNICDB_ADMIN_ADDR}`);
     const cards = page.getByRole("article");
     const badges = () => cards.locator(".facts .badge").allTextContents();
     await expect.poll(badges, { timeout: 60_000 }).toEqual(["serving", "standby", "standby"]);
     await sees(page, /the application serves on [abc]/);
 
-    for (const server of servers) server.write("release", "throws");
-    const [active] = await servingFirst(servers);
-    process.kill(Number(active.current.printed("started").at(-1)), "SIGKILL");
+    const card = ({ id }: Server) => page.getByLabel(`Member ${id}`);
+    leader.write("data/a", "12345");
+    for (const server of servers) await sees(card(server), "1, 5 bytes");
+    await sees(card(leader), "File lag");
+    leader.write("sparse", "");
+    truncateSync(leader.at("sparse"), 5 * 2 ** 30);
+    renameSync(leader.at("sparse"), leader.at("data/huge"));
+    other.write("data/a", "edited");
+    await other.ctl("doctor");
+    await sees(page, /Files not replicated: data.huge/);
+    await sees(page, `Reported by ${leader.id}.`);
+    await sees(card(other), "1 set");
+    await sees(region(page, "Leader"), /\d problem/);
+    const status = await follower.ctl("status");
+    expect(status).toMatch(new RegExp(`data.huge .*\\(reported by ${leader.id}\\)`));
+    expect(status).toMatch(new RegExp(`set aside, .*\\(reported by ${other.id}\\)`));
+    expect(status).toMatch(new RegExp(`^${other.id} .* 1, 5 bytes; lag .*; set aside: 1$`, "m"));
+
+    const transfer = () => button(page.getByRole("dialog"), "Transfer leadership").click();
+    other.write("release", "throws");
+    await button(card(other), "Make leader").click();
+    await transfer();
+    const members = region(page, "Members");
     await sees(
-      region(page, "Members"),
-      /the application does not serve on [abc]: .*exited with code 1/,
+      members,
+      new RegExp(`${other.id} is leader. The application does not serve on ${other.id}: .*code 1`),
     );
-    await sees(cards, /exited with code 1/);
-    await sees(cards, /^failing$/);
+    await sees(card(other), /exited with code 1/);
+    await sees(card(other), /^failing$/);
+    await sees(
+      members,
+      new RegExp(`${other.id} did not keep the leadership.*The application serves`),
+    );
+    await sees(card(other), /^not ready$/);
+    await button(card(other), "Make leader").click();
+    await sees(page.getByRole("dialog"), `The application is not ready on ${other.id}`);
+    expect(await follower.ctl("transfer-leader", other.id)).toContain(
+      "is leader now, but the application is not ready there",
+    );
     expect(browser.incidents).toEqual([]);
   },
 );
