@@ -12,8 +12,8 @@ import type { RuntimeDeps } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { ClaimFile } from "../ownership/claim-file.js";
+import { Activation } from "./activation.js";
 import type { CompletionFile } from "./completion-file.js";
-import { HeldWrites } from "./held-writes.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
 
 /** An `Archiver` in this thread or in another. */
@@ -66,7 +66,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   #released = 0;
   #chosenIndex: number | undefined;
   #modifications = 0;
-  readonly #writes = new HeldWrites();
+  readonly #activation = new Activation();
   #atStart = { index: 0, level: 0 };
   /** The last entry that this process has seen in the backup. */
   #uploadedIndex = 0;
@@ -90,7 +90,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const isClaimant = claimFile?.read() !== undefined;
     const refusal =
       "its first upload has not finished; if this lasts, check the backup's volume or bucket";
-    if (isClaimant) this.#writes.update({ ownership: "claiming", refusal });
+    if (isClaimant) this.#activation.update({ ownership: "claiming", refusal });
     const { index } = host.applied();
     // The first entry of a new log sets the newest level.
     this.#atStart = { index, level: index === 0 ? Number.MAX_SAFE_INTEGER : (formatLevel() ?? 0) };
@@ -108,12 +108,12 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   writeRefusal(): string | undefined {
-    const { refusal } = this.#writes;
+    const { refusal } = this.#activation;
     return refusal && this.#deps.requiresOwnership && this.#isResponsible() ? refusal : undefined;
   }
 
   get holdsWrites(): boolean {
-    return this.#writes.permit.holdsWrites === true;
+    return this.#activation.permit.holdsWrites === true;
   }
 
   activate(resume: () => void): void {
@@ -121,8 +121,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       resume();
       return;
     }
-    if (!this.#writes.isWanted) this.#archiver?.wake();
-    this.#writes.hold(resume);
+    if (!this.#activation.isWanted) this.#archiver?.wake();
+    this.#activation.hold(resume);
   }
 
   stateModified(): void {
@@ -162,7 +162,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const progress = isResponsible ? this.#progress : undefined;
     const error = progress === undefined ? null : (progress.error ?? this.#stallError(progress));
     const { timeline = null, archived, snapshotAtMs = null, leftBehind = [] } = progress ?? {};
-    const { ownership, replaceWith } = this.#writes.permit;
+    const { ownership, replaceWith } = this.#activation.permit;
     const isComplete = archived && !progress?.needsSnapshot;
     const active = error !== null ? "failing" : isComplete ? "archiving" : "starting";
     return {
@@ -205,7 +205,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#isClosed = true;
     archiver.close();
     if (this.holdsWrites)
-      this.#writes.update({ ownership: "releasing", refusal: "it is stopping" });
+      this.#activation.update({ ownership: "releasing", refusal: "it is stopping" });
     const error = isInTime ? this.#progress?.error : undefined;
     this.#checkCompleteness(
       error ?? `the upload took more than ${Math.round(timeoutMs / 1_000)} s`,
@@ -222,7 +222,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     const nextTerm = archived && log.termAt(toLogIndex(archived.index + 1));
     const isComplete = (archived?.index ?? -1) >= index && !needsSnapshot;
     if (isComplete || (nextTerm ?? 0) > (this.#led?.term ?? 0)) return;
-    const isRefused = this.#writes.permit.ownership === "refused";
+    const isRefused = this.#activation.permit.ownership === "refused";
     if (isRefused && index <= (formerIndex ?? -1)) return;
     const text = `The backup lacks the last writes until this node or another leader runs again: ${reason}`;
     logger.log("error", "backup_incomplete", text, { url, archived: archived?.index, index });
@@ -255,7 +255,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
       chosenIndex: this.#chosenIndex,
       appliedIndex: host.applied().index,
       isDrained: host.isDrained(),
-      hasHeldWrites: this.#writes.isWanted,
+      hasHeldWrites: this.#activation.isWanted,
       replaysWithoutCode:
         Math.min(this.#atStart.level, this.#deps.formatLevel() ?? 0) >=
         (this.#deps.replayLevel ?? Number.POSITIVE_INFINITY),
@@ -308,7 +308,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#progress = progress;
     const { permit, error, archived } = progress;
     this.#uploadedIndex = Math.max(this.#uploadedIndex, archived?.index ?? 0);
-    if (!this.#isClosed) this.#writes.update(permit ?? this.#writes.permit, error ?? undefined);
+    if (!this.#isClosed)
+      this.#activation.update(permit ?? this.#activation.permit, error ?? undefined);
     if (permit !== undefined || error !== null) this.#ownershipKnown.resolve();
     this.#reportedAtMs = this.#deps.clock.monotonicMs();
     this.#completeAtMs = progress.completeAtMs ?? this.#completeAtMs;

@@ -23,7 +23,7 @@ import { info } from "../mode/events.js";
 import { expiredUnsent } from "../mode/expiry.js";
 import { LargeEntries } from "../mode/large-entries.js";
 import { LatencyHistory } from "../mode/latency-history.js";
-import { type ArchiveHost, type LogArchive, refusalOf } from "../mode/log-archive.js";
+import { type ArchiveHost, type LogArchive, ownershipOf, refusalOf } from "../mode/log-archive.js";
 import type {
   AdminCommand,
   AdminResult,
@@ -36,6 +36,7 @@ import { admitByTerm, isFenced } from "../mode/term-fence.js";
 import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "../mode/tickets.js";
 import type { ReadRequest } from "../mode/waiting-reads.js";
 import type { GateHost, WriteGate } from "../mode/write-gate.js";
+import { WriteQueue } from "../mode/write-queue.js";
 import type { ConflictEvent } from "../ports/conflict-events.js";
 import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
 import type { HealthProblem } from "../problem.js";
@@ -152,6 +153,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #space: SpaceReclaimer;
   readonly #syncs: SyncWatchdog;
   readonly #scrubber: Scrubber;
+  readonly #queue: WriteQueue;
   readonly #gate: WriteGate | undefined;
   readonly #archive: LogArchive | undefined;
   readonly #history: HistoryKeeper | undefined;
@@ -247,7 +249,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#history = deps.history && this.#openHistory(deps.history);
     this.#problemLog = new ProblemLog({ ...deps, problems: () => this.health().problems });
     this.#logPresence = new LogPresence(deps);
-    mode.bind(this.#modeHost());
+    const conditions = mode.conditions();
+    const all = this.#archive ? [...conditions, ownershipOf(this.#archive)] : conditions;
+    this.#queue = new WriteQueue(all, deps.clock, (writes) => this.#append(writes));
+    mode.bind(this.#modeHost(conditions.length));
   }
 
   #openSpaceReclaimer(): SpaceReclaimer {
@@ -276,13 +281,14 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     });
   }
 
-  #modeHost(): ModeHost<State, I> {
+  #modeHost(conditionCount: number): ModeHost<State, I> {
     return {
       mode: this.#deps.identity.mode,
       handlers: this.#handlers(),
       tickets: this.#tickets,
       input: (input) => this.#driver.input(input),
-      append: (writes) => this.#append(writes),
+      queue: this.#queue,
+      append: (writes) => this.#queue.admit(writes, conditionCount),
       state: () => this.#driver.state,
       view: () => this.#driver.view(),
       applied: () => this.#driver.applier.applied,
@@ -450,7 +456,9 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
         return refusalOf(this.#archive) ?? null;
       },
       "expire writes": ({ calls }) => {
-        mode.expire(new Set(Array.isArray(calls) ? calls : []));
+        const late = new Set<number>(Array.isArray(calls) ? calls : []);
+        this.#queue.expire(late);
+        mode.expire(late);
         this.#flushResults();
         return null;
       },
@@ -527,10 +535,6 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
    * and internal ones.
    */
   #append(offered: readonly Write[]): void {
-    if (this.#archive?.holdsWrites && !offered.every(({ routing }) => routing?.isSetup)) {
-      this.#archive.activate(() => this.#append(offered));
-      return;
-    }
     const refused =
       this.#history?.leaderRefusal() ??
       (this.#archive && refusalOf(this.#archive)) ??
@@ -626,6 +630,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#gate?.stepped();
     if (view.isLeader !== before.isLeader) this.#archive?.leadershipChanged(view);
     this.#deps.mode.stepped();
+    this.#queue.advance();
     this.#reads.release();
     const { listener, clock } = this.#deps;
     const leaderId = this.#leaderOf(view);

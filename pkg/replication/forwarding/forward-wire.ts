@@ -45,8 +45,13 @@ export function linkOf(payload: PeerPayload): Link | undefined {
  * Encodes writes for the leader. For each write that requests a durability level, the wire field
  * `wants` holds a pair of its position in the message and that level. `claims` holds, for each write
  * with a claim, its position, the claim, and whether the write is a retry.
+ * @param holdMs - how long the leader may keep the writes waiting outside its log
  */
-export function forwardMessage(writes: readonly ForwardedWrite[], link?: Link): PeerMessage {
+export function forwardMessage(
+  writes: readonly ForwardedWrite[],
+  link?: Link,
+  holdMs?: number,
+): PeerMessage {
   const ends: number[] = [];
   const durabilities: [number, Durability][] = [];
   const claims: PeerPayload[] = [];
@@ -62,6 +67,7 @@ export function forwardMessage(writes: readonly ForwardedWrite[], link?: Link): 
   const body: Record<string, PeerPayload> =
     durabilities.length === 0 ? { ends, data } : { ends, wants: durabilities, data };
   if (claims.length > 0) body.claims = claims;
+  if (holdMs !== undefined) body.hold_ms = holdMs;
   if (link?.seq !== undefined) body.seq = link.seq;
   if (link?.after !== undefined) body.after = link.after;
   return { type: MessageType.forward, payload: body };

@@ -103,6 +103,8 @@ const RETRIED_ERRORS: ReadonlySet<string> = new Set([
   "COMMIT_UNKNOWN",
 ]);
 
+/** The leader stops holding a write this long before its deadline, so that the refusal is in time. */
+export const REFUSAL_MS = 100;
 /** A backlog is resent in messages of about this size, because a frame is limited. */
 const MESSAGE_BYTES = 8 * 1024 * 1024;
 /**
@@ -123,6 +125,8 @@ export class Forwarder {
   readonly #deps: ForwarderDeps;
   readonly #inFlight = new Set<Attempt>();
   readonly #backoff = new Backoff();
+  /** DR-51: refused writes that await their deadline, at which a retry could still be unanswered. */
+  #ending: PendingWrite[] = [];
   #state = STREAMING;
   #lastOrder = 0;
   /** The order of the latest call that has a result. */
@@ -201,6 +205,8 @@ export class Forwarder {
 
   /** Retries the writes that wait for a leader. Called on every tick and on leader change. */
   retry(): void {
+    if (this.#ending.length > 0)
+      this.#refuseEnding((write) => this.#hasTimedOut(write, this.#deps.clock.monotonicMs()));
     if (this.#state.kind === "streaming" && this.#inFlight.size === 0) return;
     const { self, clock, append } = this.#deps;
     const leader = this.#deps.leader();
@@ -230,7 +236,15 @@ export class Forwarder {
 
   /** Refuses the queued writes of these calls, whose deadline has passed on the client's clock. */
   expire(calls: ReadonlySet<number>): void {
-    this.#refuseLate(({ call }) => call !== undefined && calls.has(call));
+    const isLate = ({ call }: PendingWrite): boolean => call !== undefined && calls.has(call);
+    this.#refuseEnding(isLate);
+    this.#refuseLate(isLate);
+  }
+
+  #refuseEnding(isLate: (write: PendingWrite) => boolean): void {
+    const late = new Set(this.#ending.filter(isLate));
+    this.#ending = this.#ending.filter((write) => !late.has(write));
+    for (const write of late) refuse(write, write.refusal as ReplicationError);
   }
 
   /** Refuses the matching writes of the queue, each with the cause of its wait. */
@@ -280,6 +294,8 @@ export class Forwarder {
     );
     for (const write of overtaken)
       refuse(write, unordered("the leader refused it, and then applied a later write"));
+    if (leader !== this.#deps.self && leader === this.#leader)
+      this.#ending = this.#ending.concat(this.#take((write) => isEnding(write, nowMs)));
     const writes = this.#take(() => true).sort((a, b) => a.order - b.order);
     for (const write of writes)
       if (!write.isRetry && ownDeadline(write) !== undefined) write.sinceMs = nowMs;
@@ -310,6 +326,7 @@ export class Forwarder {
   close(): void {
     const error = new ReplicationError("SHUTTING_DOWN", "this node is stopping");
     for (const write of this.#take(() => true)) refuse(write, error);
+    this.#refuseEnding(() => true);
   }
 
   #shouldRetry(write: PendingWrite, error: ReplicationError): boolean {
@@ -414,6 +431,11 @@ function needsStandby({ durability }: ForwardedWrite): boolean {
 /** The deadline that the caller has chosen, if any. */
 function ownDeadline({ deadlineMs, routing }: PendingWrite): number | undefined {
   return routing?.isDefaultTimeout ? undefined : deadlineMs;
+}
+
+function isEnding(write: PendingWrite, nowMs: number): boolean {
+  const isRefused = !write.isRetry && write.refusal?.code === "NO_LEADER";
+  return isRefused && (ownDeadline(write) ?? Infinity) <= nowMs + REFUSAL_MS;
 }
 
 /** Whether the leader refused the write for an outage, which lasts much longer than a handover. */

@@ -18,9 +18,12 @@ const WRITE = { payload: Uint8Array.of(1) };
 /** A leader whose `receive` takes a message of one write, with further wire fields. */
 function openLeader() {
   const proposed: Write[] = [];
-  const leader = new RemoteWrites((writes) => {
-    for (const write of writes) proposed.push(write);
-  });
+  const leader = new RemoteWrites(
+    (writes) => {
+      for (const write of writes) proposed.push(write);
+    },
+    { monotonicMs: () => 1_000 },
+  );
   const receive = (fields: object) => {
     const payload = { ends: [1], data: WRITE.payload, ...fields };
     return leader.take("a" as NodeId, { type: MessageType.forward, payload });
@@ -29,6 +32,14 @@ function openLeader() {
 }
 
 describe("forwarded writes on the leader", () => {
+  it("DR-51 a message has a deadline only if it has `hold_ms`", () => {
+    const { proposed, receive } = openLeader();
+    const limited = forwardMessage([WRITE], undefined, 600).payload;
+    expect(limited).toMatchObject({ hold_ms: 600 });
+    for (const fields of [limited, {}]) void receive(fields);
+    expect(proposed.map(({ deadlineMs }) => deadlineMs)).toEqual([1_600, undefined]);
+  });
+
   it.each([
     ["a refusal", {}, 1],
     ["a lock conflict", { verdict: "locked" }, 2],

@@ -1,4 +1,5 @@
-import type { NodeId } from "../../base/index.js";
+import { isSafeCount, type NodeId } from "../../base/index.js";
+import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Write, WriteResult } from "../mode/tickets.js";
 import type { PeerMessage } from "../ports/index.js";
@@ -17,29 +18,37 @@ const REMOTE_WRITES_MAX = 50_000;
 /** The leader's side of forwarding: proposes each write once, and never forwards it again. */
 export class RemoteWrites {
   readonly #append: (writes: readonly Write[]) => void;
+  readonly #clock: Clock;
   readonly #chains = new Map<NodeId, Chain>();
   #count = 0;
 
-  constructor(append: (writes: readonly Write[]) => void) {
+  constructor(append: (writes: readonly Write[]) => void, clock: Clock) {
     this.#append = append;
+    this.#clock = clock;
   }
 
   /** @throws ReplicationError `INVALID` naming the field */
   async take(from: NodeId, { payload }: PeerMessage): Promise<PeerMessage> {
     const writes = forwardedWrites(payload);
     const link = linkOf(payload);
-    if (link === undefined) return encodeForwardResponse(await this.append(writes));
+    const { hold_ms: holdMs } = Object(payload);
+    const deadlineMs = isSafeCount(holdMs) ? this.#clock.monotonicMs() + holdMs : undefined;
+    if (link === undefined) return encodeForwardResponse(await this.append(writes, deadlineMs));
     const previous = link.after === undefined ? undefined : this.#chains.get(from);
     if (link.after !== undefined && !ROUTING_RULES.continuesChain(previous, link.after))
       return OUT_OF_ORDER_RESPONSE;
     const chain = previous ?? { last: link.seq, isBroken: false };
     chain.last = link.seq;
     this.#chains.set(from, chain);
-    return encodeForwardResponse(await this.append(writes, chain));
+    return encodeForwardResponse(await this.append(writes, deadlineMs, chain));
   }
 
   /** Resolves when every write has a result or an error. */
-  append(writes: readonly ForwardedWrite[], chain?: Chain): Promise<readonly WriteResult[]> {
+  append(
+    writes: readonly ForwardedWrite[],
+    deadlineMs?: number,
+    chain?: Chain,
+  ): Promise<readonly WriteResult[]> {
     if (writes.length === 0) return Promise.resolve([]);
     this.#count += writes.length;
     return new Promise((resolve) => {
@@ -53,7 +62,7 @@ export class RemoteWrites {
           missing -= 1;
           if (missing === 0) resolve(results);
         };
-        return { payload, durability, routing, claim, isRetry, onResult };
+        return { payload, durability, routing, claim, deadlineMs, isRetry, onResult };
       });
       if (this.#count <= REMOTE_WRITES_MAX) return this.#append(owned);
       const refused = new ReplicationError("OVERLOADED", "too many forwarded writes are waiting", {

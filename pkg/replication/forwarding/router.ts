@@ -3,7 +3,13 @@ import { extraTimeoutMs, GRACE_MS_MAX } from "../mode/large-entries.js";
 import type { Write, WriteResult } from "../mode/tickets.js";
 import type { PeerMessage } from "../ports/index.js";
 import { decodeForwardResponse, forwardMessage, isOutOfOrder } from "./forward-wire.js";
-import { type ForwardedWrite, Forwarder, type ForwarderDeps, type Link } from "./forwarder.js";
+import {
+  type ForwardedWrite,
+  Forwarder,
+  type ForwarderDeps,
+  type Link,
+  REFUSAL_MS,
+} from "./forwarder.js";
 import { LeaderReads, type LeaderReadsDeps } from "./leader-reads.js";
 import { ReadLevels, type ReadLevelsDeps } from "./read-levels.js";
 import { RemoteWrites } from "./remote-writes.js";
@@ -31,7 +37,7 @@ export class Router {
     this.#deps = deps;
     this.#leaderReads = new LeaderReads({ ...deps, ...deps.forReads });
     this.reads = new ReadLevels(deps, this.#leaderReads);
-    this.remote = new RemoteWrites(deps.append);
+    this.remote = new RemoteWrites(deps.append, deps.clock);
     this.#writes = new Forwarder({
       ...deps,
       forward: async (leader, writes, link) => {
@@ -75,12 +81,18 @@ export class Router {
       0,
     );
     let callerMs = 0;
-    for (const { deadlineMs } of writes)
-      if (deadlineMs !== undefined) callerMs = Math.max(callerMs, deadlineMs - clock.monotonicMs());
-    const timeoutMs = Math.max(retryMs, Math.ceil(callerMs), graceMs?.() ?? 0) + extraMs;
+    let holdMs: number | undefined;
+    for (const { deadlineMs, routing } of writes) {
+      if (deadlineMs === undefined) continue;
+      const leftMs = Math.ceil(deadlineMs - clock.monotonicMs());
+      callerMs = Math.max(callerMs, leftMs);
+      if (!routing?.isDefaultTimeout)
+        holdMs = Math.max(0, Math.min(holdMs ?? leftMs, leftMs - REFUSAL_MS));
+    }
+    const timeoutMs = Math.max(retryMs, callerMs, graceMs?.() ?? 0) + extraMs;
     // How long the leader takes to replicate a large write depends on links that this node cannot see.
     const slowLinkMs = extraMs > 0 ? GRACE_MS_MAX : 0;
-    return call(leader, forwardMessage(writes, link), timeoutMs + slowLinkMs);
+    return call(leader, forwardMessage(writes, link, holdMs), timeoutMs + slowLinkMs);
   }
 
   /** Retries the requests that wait for a leader. Called on every tick and on leader change. */

@@ -1,12 +1,13 @@
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
 import type { Core } from "../core/effects.js";
 import type { Acknowledgeable } from "../core/state.js";
-import type { ReplicationError } from "../errors.js";
+import { ReplicationError } from "../errors.js";
 import type { Rehearsal } from "../health/rehearsals.js";
 import type { TimelineCause } from "../history/index.js";
 import type { LogHold } from "../mode/log-retention.js";
 import type { AdminResult, Handlers, ModeHealth, SettleRead } from "../mode/mode.js";
 import type { CoreRequest } from "../mode/tickets.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import { type HandoverCause, PeerMode } from "../peers/peer-mode.js";
 import {
   type Entry,
@@ -31,7 +32,6 @@ import type { HaInput } from "./core/effects.js";
 import { isLeavingInSyncSet } from "./core/standby/wal-receiver.js";
 import type { HaState } from "./core/state.js";
 import { haHealth, primaryOf, replicaPosition } from "./health.js";
-import { HeldWrites } from "./held-writes.js";
 import { LeaseKeeper } from "./lease-keeper.js";
 import type { HaHeartbeatResponse } from "./messages.js";
 import { HaMetrics } from "./metrics.js";
@@ -61,7 +61,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   readonly #peers: HaPeers;
   readonly #streamer: WalStreamer;
   readonly #lease: LeaseKeeper;
-  readonly #heldWrites: HeldWrites;
   readonly #applied: AppliedWaits;
   readonly #metrics: HaMetrics;
   #probeMs: number;
@@ -81,14 +80,16 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.#peers = this.#openPeers();
     this.#streamer = this.#openStreamer();
     this.#lease = this.#openLease();
-    this.#heldWrites = this.#openHeldWrites();
     this.router = new HaRouter({
       ...this.routing(),
       view: () => deps.core.view(this.host.state()),
       isExtended: (id) => this.#peers.isExtended(id),
       isConnected: (id) => this.#peers.isConnected(id),
       withLeader: (error) => this.#names.toLeader(error),
-      append: (writes) => this.#heldWrites.admit(writes),
+      append: (writes) => {
+        this.append(writes);
+        this.#streamer.flushFor(writes);
+      },
       requestIndex: (callback) => this.submitRequest({ kind: "read" }, callback),
       replicas: () => this.otherMembers(),
     });
@@ -117,23 +118,27 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     });
   }
 
-  #openHeldWrites(): HeldWrites {
-    const { clock, core, timing } = this.#deps;
-    return new HeldWrites({
-      clock,
+  /** HA-50: writes stay out of the log while a standby that they need restarts. */
+  override conditions(): readonly WriteCondition[] {
+    const { core, timing } = this.#deps;
+    const isRestarting = (): boolean => {
+      const { lead, now } = this.host.state();
+      for (const { stopping, lastContactAt } of lead?.peers.values() ?? [])
+        if (stopping && (now - lastContactAt) * timing.tickMs < timing.callTimeoutMs) return true;
+      return false;
+    };
+    const refusal = () => core.view(this.host.state()).refusal;
+    const standby: WriteCondition = {
+      check: (isHolding) =>
+        (isHolding || isRestarting()) && refusal()?.code === "NO_STANDBY" ? "hold" : "pass",
+      reason: () => {
+        const { code, reason = "a standby" } = refusal() ?? {};
+        return code === undefined ? reason : new ReplicationError(code, reason);
+      },
+      appliesTo: ({ kind }) => kind === undefined && isRestarting(),
       holdMs: timing.leaderWaitMs,
-      lacksStandby: () => core.view(this.host.state()).refusal?.code === "NO_STANDBY",
-      expectsStandby: () => {
-        const { lead, now } = this.host.state();
-        for (const { stopping, lastContactAt } of lead?.peers.values() ?? [])
-          if (stopping && (now - lastContactAt) * timing.tickMs < timing.callTimeoutMs) return true;
-        return false;
-      },
-      append: (writes) => {
-        this.append(writes);
-        this.#streamer.flushFor(writes);
-      },
-    });
+    };
+    return [standby, this.initialLevel.condition];
   }
 
   #openLease(): LeaseKeeper {
@@ -305,11 +310,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
     this.submitRequest({ kind: "switchover", target: to ?? null, isApplyStalled: true }, () => {});
   }
 
-  override expire(calls: ReadonlySet<number>): void {
-    this.#heldWrites.release(calls);
-    super.expire(calls);
-  }
-
   override stepped(): void {
     this.#applied.release();
     this.router.followPrimary();
@@ -364,7 +364,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 
   /** On shutdown, waits for the primary's switchover, or for the standby to leave the in-sync set. */
   override async leaving(): Promise<void> {
-    this.#heldWrites.release();
     this.router.close();
     await this.waitForSuccessor(() => {
       // Closing the connection would discard the request, and the standby would await the lease.
@@ -452,7 +451,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   }
 
   protected override onTick(nowMs: number): void {
-    this.#heldWrites.release();
     this.router.retry();
     if (nowMs - this.#probeMs < this.#deps.timing.probeMs) return;
     this.#probeMs = nowMs;

@@ -3,6 +3,7 @@ import type { CoreView } from "../core/effects.js";
 import { ReplicationError } from "../errors.js";
 import type { BackupHealth } from "../health-types.js";
 import type { LogHold } from "./log-retention.js";
+import type { WriteCondition } from "./write-queue.js";
 
 /** What a node provides to its continuous backup, besides the log and the state machine. */
 export interface ArchiveHost {
@@ -24,6 +25,16 @@ export function refusalOf(archive: LogArchive | undefined): ReplicationError | u
   if (refusal === undefined) return undefined;
   const hint = "the write was not applied; send it to the instance that owns the backup";
   return new ReplicationError("NO_LEADER", refusal, { hint });
+}
+
+/** BK-17: every entry waits for the activation, except those of a program's setup. */
+export function ownershipOf(archive: LogArchive): WriteCondition {
+  return {
+    check: () => (archive.holdsWrites ? "hold" : "pass"),
+    reason: () => "the previous instance to hand the backup over",
+    appliesTo: ({ routing }) => !routing?.isSetup,
+    onHold: (end) => archive.activate(end),
+  };
 }
 
 /** The continuous backup of a node. Only the first write after a handover waits for it. */

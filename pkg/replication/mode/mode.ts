@@ -13,6 +13,7 @@ import type { EventTexts } from "./events.js";
 import type { LatencyMinute } from "./latency-history.js";
 import type { LogHold } from "./log-retention.js";
 import type { TicketBook, Write } from "./tickets.js";
+import type { WriteCondition, WriteQueue } from "./write-queue.js";
 
 /**
  * Completes a read with the log position that must be applied before the read runs, or with an
@@ -35,7 +36,8 @@ export interface ModeHost<State, I> {
   readonly handlers: Handlers<RequestsWith<{ servedBy: "node" }>>;
   readonly tickets: TicketBook;
   input(input: Input | I): void;
-  /** Proposes writes to this node's core, subject to the check for free disk space. */
+  readonly queue: Pick<WriteQueue, "admit" | "advance">;
+  /** Proposes writes to this node's core. They bypass the mode's conditions, but not the node's. */
   append(writes: readonly Write[]): void;
   state(): State;
   view(): CoreView;
@@ -146,6 +148,8 @@ export abstract class Mode<State, I, E> {
   abstract execute(effect: E): void;
   /** Routes writes from this node's clients to the leader. */
   abstract propose(writes: readonly Write[]): void;
+  /** What the writes in the node's queue wait for, in order. Called once. */
+  abstract conditions(): readonly WriteCondition[];
   /**
    * Determines the log position that must be applied before a read at this consistency level may
    * run, and passes it to `settle`.

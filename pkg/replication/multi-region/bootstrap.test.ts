@@ -11,7 +11,6 @@ test("MR-43 a settings proposal refused synchronously is retried at the next pol
     settings: { self: EU, others: [US], strategy: "manual", driftMsMax: 0 },
     objection: async () => undefined,
     unconfirmed: () => [],
-    append: () => {},
     propose: (_operation, done) => {
       asked += 1;
       done({ ok: false, error: new ReplicationError("NO_LEADER", "somebody else leads") });

@@ -1,6 +1,6 @@
 import type { LogIndex } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
-import type { Write } from "../mode/tickets.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import type { RegionInfo } from "../ports/index.js";
 import type { RegionEvent } from "./notes.js";
 import type { RegionSettings } from "./operations.js";
@@ -15,8 +15,6 @@ export interface RegionBootstrapDeps {
   objection(): Promise<string | undefined>;
   /** The members that are not known to have this node's value of a setting. */
   unconfirmed(key: string): readonly string[];
-  /** Passes writes to the Raft core. */
-  append(writes: readonly Write[]): void;
   readonly propose: Propose;
   applied(): LogIndex;
   /** Requests that the region's stored settings be read again from the state machine. */
@@ -45,7 +43,6 @@ export class RegionBootstrap {
   readonly #deps: RegionBootstrapDeps;
   #phase: Phase = "following";
   #since: LogIndex = 0 as LogIndex;
-  #early: Write[] = [];
   #refusal: ReplicationError | undefined;
   #waitsFor: string | undefined;
 
@@ -68,20 +65,10 @@ export class RegionBootstrap {
     return new ReplicationError("NO_LEADER", this.#waitsFor, { retryAfterMs: 1_000 });
   }
 
-  /**
-   * Forwards writes to the Raft core. The leader queues client writes until the stored region
-   * settings match the configuration, and refuses them if that needs an operator.
-   */
-  pass(all: readonly Write[], leads: boolean): void {
-    if (!leads || this.#phase === "open") {
-      this.#deps.append(all);
-      return;
-    }
-    const others = all.filter(({ kind }) => kind !== undefined);
-    if (others.length > 0) this.#deps.append(others);
-    const writes = all.filter(({ kind }) => kind === undefined);
-    if (this.#phase === "closed") this.#refuse(writes);
-    else for (const write of writes) this.#early.push(write);
+  /** What this leader does with a client's write. It refuses it if the settings need an operator. */
+  get verdict(): ReturnType<WriteCondition["check"]> {
+    if (this.#phase === "open") return "pass";
+    return (this.#phase === "closed" && this.#refusal) || "hold";
   }
 
   /**
@@ -89,10 +76,8 @@ export class RegionBootstrap {
    * settings.
    */
   follow({ leads, serves }: { readonly leads: boolean; readonly serves: boolean }): void {
-    if (!leads) {
-      this.#phase = "following";
-      this.#flush();
-    } else if (serves && this.#phase === "following") {
+    if (!leads) this.#phase = "following";
+    else if (serves && this.#phase === "following") {
       this.#phase = "looking";
       this.#since = this.#deps.applied();
       this.#deps.invalidate();
@@ -111,10 +96,7 @@ export class RegionBootstrap {
     if (info !== undefined && info.self !== settings.self) this.#close(foreign(info, settings));
     else if (info === undefined) void this.#bootstrap();
     else if (this.isOutdated(info)) this.#update(info);
-    else {
-      this.#phase = "open";
-      this.#flush();
-    }
+    else this.#phase = "open";
   }
 
   /** Whether the leader has to change the stored settings. */
@@ -203,17 +185,6 @@ export class RegionBootstrap {
     }
     this.#phase = "closed";
     this.#refusal = error;
-    this.#refuse(this.#early.splice(0));
-  }
-
-  #refuse(writes: readonly Write[]): void {
-    const refused = this.#refusal;
-    if (refused !== undefined) for (const { onResult } of writes) onResult({ refused });
-  }
-
-  #flush(): void {
-    if (this.#early.length === 0) return;
-    this.#deps.append(this.#early.splice(0));
   }
 }
 

@@ -2,7 +2,6 @@ import type { LogIndex, RegionId } from "../../base/index.js";
 import { problem } from "../catalogue.js";
 import { ReplicationError } from "../errors.js";
 import type { RegionMetrics } from "../health/region-metrics.js";
-import type { Write } from "../mode/tickets.js";
 import type { RegionInfo } from "../ports/index.js";
 import { diagnosisText, type HealthProblem } from "../problem.js";
 import type { RegionRejoinResult } from "../region-results.js";
@@ -43,7 +42,6 @@ export interface LeadershipDeps extends RegionAccessDeps {
   info(): RegionInfo;
   applied(): LogIndex;
   spareBytes(): number;
-  append(writes: readonly Write[]): void;
   note(event: RegionEvent, region: RegionId, reason: string): void;
 }
 
@@ -87,7 +85,6 @@ export class Leadership {
       ...deps,
       hasTimelines: () => info().history !== undefined,
       hasHeardAll: () => this.gate.contacts.length === peersOf(info()).length,
-      refusal: () => this.refusal,
       begin: (failed) =>
         deps.propose({ op: "begin", nonce: access.nonce() }, ({ ok }) => ok || failed()),
     });
@@ -127,7 +124,6 @@ export class Leadership {
 
   end(): void {
     this.#access.end();
-    this.admission.end();
   }
 
   async rejoin(from: RegionId | undefined, confirm: boolean): Promise<RegionRejoinResult> {

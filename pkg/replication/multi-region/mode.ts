@@ -5,6 +5,7 @@ import { RegionMetrics } from "../health/region-metrics.js";
 import { HISTORY_LEVEL } from "../history/node-history.js";
 import type { Handlers, ModeHealth, SettleRead } from "../mode/mode.js";
 import type { Write } from "../mode/tickets.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import { TickClock } from "../peers/tick-clock.js";
 import {
   type ContentCheck,
@@ -102,7 +103,6 @@ export class MultiRegionMode extends RaftMode {
       unconfirmed: (key) => this.sharedSettings.unconfirmed(key),
       objection: () => checkMemberModes(this.admin),
       propose,
-      append: (writes) => this.initialLevel.pass(writes, (passed) => this.#admitByHistory(passed)),
       applied: () => this.host.applied().index,
       invalidate: () => this.#poller.invalidate(),
       note: (event, reason) => this.#note(event, settings.self, reason),
@@ -228,7 +228,6 @@ export class MultiRegionMode extends RaftMode {
       info: () => this.#info as RegionInfo,
       applied: () => this.host.applied().index,
       propose: this.#propose,
-      append: (writes) => this.#append(writes),
       note: this.#note.bind(this),
     });
     return this.#leadership;
@@ -242,13 +241,23 @@ export class MultiRegionMode extends RaftMode {
     ended.end();
   }
 
-  #admitByHistory(writes: readonly Write[]): void {
-    if (this.#bootstrap.isOpen && this.#leads()) this.#lead().admission.pass(writes);
-    else this.#append(writes);
-  }
-
-  #append(writes: readonly Write[]): void {
-    this.host.append(writes.map((write) => this.#waits.hold(write)));
+  override conditions(): readonly WriteCondition[] {
+    const bootstrap: WriteCondition = {
+      check: () => (this.#leads() ? this.#bootstrap.verdict : "pass"),
+      reason: () => this.#bootstrap.refusal ?? "the region's settings to be committed",
+    };
+    const history: WriteCondition = {
+      check: () => {
+        if (!this.#started || !this.#leads()) return "pass";
+        if (!this.#bootstrap.isOpen)
+          return new ReplicationError("NO_LEADER", "the region's settings are changing");
+        const leadership = this.#lead();
+        leadership.admission.beginTimeline();
+        return leadership.refusal ?? (leadership.admission.isHolding ? "hold" : "pass");
+      },
+      reason: () => "the other regions to report their histories",
+    };
+    return [this.firstCommit, bootstrap, this.initialLevel.condition, history];
   }
 
   #historyRefusal(): ReplicationError | undefined {
@@ -275,9 +284,9 @@ export class MultiRegionMode extends RaftMode {
     this.#follow();
   }
 
-  protected override admit(writes: readonly Write[]): void {
+  protected override append(writes: readonly Write[]): void {
     this.#pacer.onLocalRequest();
-    this.#bootstrap.pass(writes, this.#leads());
+    super.append(writes.map((write) => this.#waits.hold(write)));
   }
 
   /** An applied write may still have to wait for another region. */
@@ -436,6 +445,7 @@ export class MultiRegionMode extends RaftMode {
     this.#bootstrap.follow({ leads, serves: leads && host.view().isLeader });
     this.#followRole();
     this.#leadership?.advance();
+    host.queue.advance();
     this.#pacer.advance();
     const ticks = this.#ticks.advance();
     for (let tick = 0; tick < Number(ticks); tick += 1) this.#streamer.input({ kind: "tick" });

@@ -60,13 +60,14 @@ export class RegionWaits {
    * if it needs no such acknowledgement.
    */
   hold(write: Write): Write {
-    const { kind, payload, durability, routing, claim, isRetry, onResult } = write;
+    const { kind, call, payload, durability, routing, claim, deadlineMs, isRetry, onResult } =
+      write;
     if (kind !== undefined || !(this.#deps.all || durability === "region")) return write;
     const wait = (answer: WriteResult) => {
       if ("refused" in answer || !answer.result.ok) onResult(answer);
       else this.#fresh.push({ result: answer.result, term: answer.term, onResult });
     };
-    return { payload, durability, routing, claim, isRetry, onResult: wait };
+    return { call, payload, durability, routing, claim, deadlineMs, isRetry, onResult: wait };
   }
 
   /**

@@ -384,13 +384,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   protected append(writes: readonly Write[]): void {
     if (this.#closing !== undefined) return;
     this.#advanceTime();
-    this.admit(writes);
+    this.host.queue.admit(writes);
     this.onStateChange();
-  }
-
-  /** Passes writes to the node. A subclass may hold them back. */
-  protected admit(writes: readonly Write[]): void {
-    this.initialLevel.pass(writes, (admitted) => this.host.append(admitted));
   }
 
   /** Called during construction, before the fields of a subclass exist. */
@@ -630,7 +625,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override abortHost(): AbortHost {
     return {
       ...super.abortHost(),
-      // An abort is valid only in the term for which it was proved, so `admit` must not delay it.
+      // An abort is valid only in the term for which it was proved, so no condition may delay it.
       append: (write) => {
         this.host.append([write]);
         this.input();

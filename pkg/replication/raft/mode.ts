@@ -5,6 +5,7 @@ import type { ReplicationError } from "../errors.js";
 import { Router } from "../forwarding/index.js";
 import type { EventTexts } from "../mode/events.js";
 import type { AdminCommand, Handlers, ModeHealth } from "../mode/mode.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import { PeerMode } from "../peers/peer-mode.js";
 import { sendEntries } from "../peers/send-entries.js";
 import type { PeerConnection } from "../ports/index.js";
@@ -44,7 +45,8 @@ import {
 import { RAFT_EVENTS } from "./notes.js";
 import { RaftPeers } from "./peers.js";
 import { recoveredInput } from "./recovered.js";
-import { LeaderWrites } from "./requests/leader-writes.js";
+import type { KeysOf } from "./requests/blocked-keys.js";
+import { BlockedWrites } from "./requests/blocked-writes.js";
 import { noLeader } from "./requests/no-leader.js";
 import { ReadIndexes } from "./requests/read-index.js";
 import { RaftSnapshots } from "./snapshots.js";
@@ -67,7 +69,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
   readonly #deps: RaftModeDeps;
   readonly #peers: RaftPeers;
   readonly #reads: ReadIndexes;
-  readonly #leaderWrites: LeaderWrites;
+  readonly #blocked: BlockedWrites | undefined;
   readonly #commitTimes = new CommitTimes();
   protected readonly commands: RaftAdminCommands;
   readonly #announcer: AddressAnnouncer;
@@ -93,12 +95,12 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#peers = this.#openPeers();
     const command = (node: NodeId, command: AdminCommand) => this.admin.at(node, command);
     const membership = () => this.#membership();
-    this.#leaderWrites = this.#openLeaderWrites();
+    this.#blocked = deps.keysOf && this.#openBlockedWrites(deps.keysOf);
     this.router = new Router({
       ...this.routing(),
       leader: () => this.#leader,
       noLeader: () => this.#noLeader(),
-      append: (writes) => this.#leaderWrites.take(writes),
+      append: (writes) => this.append(this.#blocked?.admit(writes) ?? writes),
       confirm: (_leader, read, settle) => this.#reads.request(read, settle),
       replicas: () => memberIds({ ...membership(), learners: [] }).filter((id) => id !== own.id),
     });
@@ -106,7 +108,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       leads: () => this.#leader === own.id,
       requestIndex: (level, callback) => this.submitRequest({ kind: "read", level }, callback),
       term: () => this.host.view().term,
-      blockedBy: (key) => this.#leaderWrites.blockedBy(key),
+      blockedBy: (key) => this.#blocked?.by(key),
       applied: () => this.host.applied().index,
     });
     this.commands = new RaftAdminCommands({
@@ -133,16 +135,28 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     this.#diskRenewal = new DiskRenewal(deps, (disk) => this.input({ kind: "disk_renewed", disk }));
   }
 
-  #openLeaderWrites(): LeaderWrites {
-    const { log, keysOf, timing } = this.#deps;
-    return new LeaderWrites({
+  #openBlockedWrites(keysOf: KeysOf): BlockedWrites {
+    const { log, timing } = this.#deps;
+    return new BlockedWrites({
       log,
       keysOf,
       outageMs: timing.outageMs,
       state: () => this.host.state(),
       silentMs: () => timing.tickMs * this.core.view(this.host.state()).silentTicks,
-      append: (writes) => this.append(writes),
     });
+  }
+
+  /** RB-9: a new leader serves once it has committed an entry (RA-13). A refusal would cause a retry. */
+  protected readonly firstCommit: WriteCondition = {
+    check: () => {
+      const { lead, hard, phase } = this.host.state();
+      return phase === "ready" && lead !== null && hard.commit < lead.readyIndex ? "hold" : "pass";
+    },
+    reason: () => "a majority to confirm its first entry",
+  };
+
+  override conditions(): readonly WriteCondition[] {
+    return [this.firstCommit, this.initialLevel.condition];
   }
 
   #openLearnerSetting(): LearnerSetting {
@@ -253,7 +267,6 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
 
   override stepped(): void {
     this.#reads.release();
-    this.#leaderWrites.release();
   }
 
   override stepDown(target?: NodeId): void {
@@ -433,7 +446,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
     if (peer !== null && this.#deps.settings.earlyElection && this.#peers.isRefused(peer))
       this.input({ kind: "refused", peer });
     this.router.retry();
-    this.#leaderWrites.tick();
+    this.#blocked?.tick();
     this.commands.tick();
     const { hard, leaderCommit } = this.host.state();
     this.#commitTimes.record(Math.max(hard.commit, leaderCommit) as LogIndex, nowMs);

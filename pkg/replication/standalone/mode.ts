@@ -13,6 +13,7 @@ import {
   type SettleRead,
 } from "../mode/mode.js";
 import type { Write } from "../mode/tickets.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import type { FormatInfo, LogStore } from "../ports/index.js";
 import type { ReadLevel } from "../replicator.js";
 import type { RequestsOf } from "../requests.js";
@@ -106,7 +107,11 @@ export class StandaloneMode extends Mode<StandaloneState, StandaloneInput, never
   }
 
   override propose(writes: readonly Write[]): void {
-    this.#initialLevel.pass(writes, (admitted) => this.host.append(admitted));
+    this.host.queue.admit(writes);
+  }
+
+  override conditions(): readonly WriteCondition[] {
+    return [this.#initialLevel.condition];
   }
 
   /** Serves a read at once. With one node, the applied state satisfies every consistency level. */

@@ -1,7 +1,7 @@
 import type { LogIndex } from "../../base/index.js";
 import type { Clock, Logger } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
-import type { Write } from "../mode/tickets.js";
+import type { WriteCondition } from "../mode/write-queue.js";
 import {
   type ApplicationRules,
   type FormatInfo,
@@ -91,21 +91,12 @@ export class InitialLevel {
     return choice !== undefined && choice.phase !== "settled";
   }
 
-  /** Passes the writes to `append`; those of clients only after the level is in effect. */
-  pass(writes: readonly Write[], append: (writes: readonly Write[]) => void): void {
-    if (!this.isChoosing) {
-      append(writes);
-      return;
-    }
-    const internal = writes.filter(({ kind }) => kind !== undefined);
-    const held = writes.filter(({ kind }) => kind === undefined);
-    if (internal.length > 0) append(internal);
-    if (held.length === 0) return;
-    this.#wait((refused) => {
-      if (refused === undefined) append(held);
-      else for (const { onResult } of held) onResult({ refused });
-    });
-  }
+  /** A write that has timed out still counts as waiting, or short timeouts could never succeed. */
+  readonly condition: WriteCondition = {
+    check: () => (this.isChoosing ? "hold" : "pass"),
+    reason: () => "the other nodes to report their format levels",
+    onHold: (end) => this.#wait(end),
+  };
 
   /** Waits like a write, for a client that needs the level in order to prepare one. */
   settle(): Promise<void> {

@@ -12,10 +12,12 @@ import {
   elapsedMs,
   startPair,
   startRaft,
+  startRegionNode,
   startReplicatedRegion,
   startStandalone,
   suspend,
 } from "../failover/deployments.js";
+import { ConfiguredNodes } from "../raft/configured-nodes.js";
 import { SqliteCluster } from "../sqlite/sqlite-cluster.js";
 
 type Nodes = Awaited<ReturnType<typeof startRaft>>;
@@ -64,6 +66,60 @@ describe.each(repeated(MODES.slice(0, 2), MODES))("$mode", ({ start, peers }) =>
     heal();
     expect(await nodes.run(Promise.all(patient))).toEqual(["ok", "ok"]);
     expect(await nodes.run(create(nodes, "b", "expired"))).toBe("ok");
+  });
+});
+
+describe.each(["leader", "follower"])("DR-51 a new cluster lacks a member: at the %s", (role) => {
+  const SETTINGS = { RAFT_BOOTSTRAP: "true", RAFT_PEERS: "a:a:7688,b:b:7688,c:c:7688" };
+  const REGION = { ...SETTINGS, REGION_ID: "us", REMOTE_REGIONS: "eu:e:7688" };
+
+  async function startTwo(start: (nodes: Nodes, host: string) => Promise<void>) {
+    const nodes = new ConfiguredNodes();
+    nodes.network.setAll({ delayMsMin: 1, delayMsMax: 1 });
+    for (const host of "cba") await start(nodes, host);
+    await nodes.until("a cluster", () => nodes.events.includes("a founded"));
+    nodes.kill("c");
+    const leader = await nodes.leader();
+    await nodes.time.advance(500);
+    return { nodes, leader, host: (role === "leader") === (leader === "a") ? "a" : "b" };
+  }
+  const startMember = (nodes: Nodes, host: string) => nodes.start([host], SETTINGS);
+
+  it.each([
+    ["the format level", startMember],
+    ["a region's bootstrap", (nodes: Nodes, host: string) => startRegionNode(nodes, host, REGION)],
+  ])("a write that times out waiting for %s is never logged", async (_, start) => {
+    const { nodes, leader, host } = await startTwo(start);
+    const [first, short, last] = [LONG, 700, LONG].map((options, at) =>
+      put(nodes, host, `k${at}`, options),
+    );
+    const refused = expect(short).rejects.toMatchObject({ code: "NO_LEADER" });
+    expect(await elapsedMs(nodes, refused)).toBeCloseTo(725, -2);
+    await start(nodes, "c");
+    const receipts = await nodes.run(Promise.all([first, last]));
+    expect(receipts[1].index).toBe(receipts[0].index + 1);
+    await nodes.time.advance(5_000);
+    expect(await nodes.has(leader, "k1")).toBe(false);
+  });
+
+  it("writes that keep timing out do not delay the others once the leader is ready", async () => {
+    const { nodes, host } = await startTwo(startMember);
+    const writes: Promise<string>[] = [];
+    for (let at = 0; at < 60; at += 1) {
+      writes.push(codeOf(put(nodes, host, `k${at}`, 700)));
+      await nodes.time.advance(25);
+    }
+    const codes = await nodes.run(Promise.all(writes));
+    // The leader disregards the silent member 1.25 s after the first write.
+    expect(new Set(codes.slice(0, 20))).toEqual(new Set(["NO_LEADER"]));
+    expect(new Set(codes.slice(40))).toEqual(new Set(["ok"]));
+  });
+
+  it("UP-4 a write that has timed out counts as having waited for the silent member", async () => {
+    const { nodes, host } = await startTwo(startMember);
+    expect(await nodes.run(codeOf(put(nodes, host, "k", 300)))).toBe("NO_LEADER");
+    await nodes.time.advance(2_000);
+    expect(await nodes.run(codeOf(put(nodes, host, "k", 300)))).toBe("ok");
   });
 });
 

@@ -145,7 +145,7 @@ export async function startPrimaryRegion(): Promise<ConfiguredNodes> {
   return nodes;
 }
 
-async function startRegionNode(nodes: ConfiguredNodes, host: string, settings: Settings) {
+export async function startRegionNode(nodes: ConfiguredNodes, host: string, settings: Settings) {
   const store = await openRegionStore(new Map(), "nornicdb", nodes.time.clock({}));
   onTestFinished(() => store.dispose());
   const storage = store.storage as MemoryStorage;

@@ -3,8 +3,8 @@ import type { WritePermit } from "./source.js";
 const describe = (cause: string): string =>
   `this node accepts no writes, because it does not own its backup: ${cause}`;
 
-/** BK-17: applies the archiver's permit to a node's writes, whose limits also bound those held. */
-export class HeldWrites {
+/** BK-17: the archiver's permit for a node's writes, and the callers that wait for it. */
+export class Activation {
   permit: WritePermit = { ownership: "owner" };
   /** True from the first held write until the permit changes, so that the activation is retried. */
   isWanted = false;
