@@ -31,7 +31,7 @@ module.exports = {
   ...layers(
     "pkg/replication",
     "runtime",
-    `bookmark catalogue command command-envelope errors failover-log health-types limits
+    `attempt bookmark catalogue command command-envelope errors failover-log health-types limits
       listen-error mode-names payload peer-credentials problem region-results replicator requests
       stored-texts write-routing`.split(/\s+/),
     `ports wire options quorum progress core history mode admin health upgrade forwarding snapshot
@@ -58,7 +58,7 @@ module.exports = {
   "pkg/files": "runtime runtime/node replication data-dir threads sqlite",
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
-  "pkg/hrana": "runtime replication/{errors,client/member-calls} sqlite admin",
+  "pkg/hrana": "runtime replication/{attempt,errors,client/member-calls} sqlite admin",
   "pkg/wiring": `runtime runtime/node replication wal transport config backup data-dir threads
     state-machine sqlite files admin hrana`,
 

@@ -96,6 +96,7 @@ export class Forwarding {
         endpoint,
         resumption,
         key,
+        isBatonKey: true,
         bytes,
         body: admitMessage(this.#context, bytes, memory),
         memory,

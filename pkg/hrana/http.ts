@@ -113,7 +113,7 @@ export class HttpEndpoints {
     // The key marks a sender that repeats the request on another node after status 503.
     if (idempotencyKey && this.#context.isStarting()) throw starting();
     const key = owner?.key ?? idempotencyKey;
-    const call = { endpoint, resumption, memory, bytes, body, key };
+    const call = { endpoint, resumption, memory, bytes, body, key, isBatonKey: !!owner };
     const own = owner && this.#batons.redeem(owner.key, client.principal);
     const node = owner?.node;
     if (owner && own === undefined && typeof node === "string") {

@@ -23,6 +23,8 @@ export interface HttpCall {
   readonly resumption: Resumption;
   /** Equal in a repetition of the request. */
   readonly key: string | undefined;
+  /** The key is that of a baton, and not the client's own. */
+  readonly isBatonKey: boolean;
   readonly memory: Allocation;
 }
 
@@ -61,11 +63,13 @@ export async function runHttpCall(
 
 function runCall<T>(
   { client, context }: Stream,
-  { key, bytes, memory }: HttpCall,
+  { key, isBatonKey, bytes, memory }: HttpCall,
   requests: readonly StreamRequest[],
   run: (call: Call) => Promise<T>,
 ): Promise<T> {
-  const ids = key ? new RequestIds(client.principal.name, key, bytes, requests) : undefined;
+  const ids = key
+    ? new RequestIds(client.principal.name, key, bytes, requests, isBatonKey)
+    : undefined;
   return admitSql(context, requests, () => run({ memory, ids }));
 }
 

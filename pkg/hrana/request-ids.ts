@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { once } from "../base/once.js";
+import { GENERATED_MS, idCreatedMs } from "../replication/attempt.js";
+import type { DerivedId } from "../sqlite/api/connection.js";
 import { verbOf } from "../sqlite/sql/classify.js";
 import { scanStatements, scanTokens } from "../sqlite/sql/tokens.js";
 import type { Allocation } from "./memory.js";
@@ -31,12 +33,20 @@ const digest = (data: string | Uint8Array): string =>
  */
 export class RequestIds {
   readonly #scope: string;
+  readonly #keyCreatedMs: number | undefined;
   readonly #body: Uint8Array;
   #bodyDigest: string | undefined;
   readonly #verbs: () => readonly string[];
 
   /** @param key - the `Idempotency-Key`, or a baton that is valid once */
-  constructor(user: string, key: string, body: Uint8Array, requests: readonly StreamRequest[]) {
+  constructor(
+    user: string,
+    key: string,
+    body: Uint8Array,
+    requests: readonly StreamRequest[],
+    isBaton = false,
+  ) {
+    this.#keyCreatedMs = isBaton ? GENERATED_MS : idCreatedMs(key);
     this.#scope = JSON.stringify([user, key]);
     this.#body = body;
     this.#verbs = once(() =>
@@ -54,15 +64,15 @@ export class RequestIds {
     return !this.#verbs().every((verb) => WRITES_NOTHING.test(verb));
   }
 
-  ofWrite(path = ""): string {
-    return `hrana:${digest(this.#scope + path)}`;
+  ofWrite(path = ""): DerivedId {
+    return { requestId: `hrana:${digest(this.#scope + path)}`, keyCreatedMs: this.#keyCreatedMs };
   }
 
   /**
    * The log cannot tell two commits under one id apart, so this id also depends on the request's body.
    * @param path - of the statement that began the transaction; undefined if an earlier request did
    */
-  ofCommit(path: string | undefined): string {
+  ofCommit(path: string | undefined): DerivedId {
     this.#bodyDigest ??= digest(this.#body);
     return this.ofWrite(`${path ?? ""} ${this.#bodyDigest}`);
   }

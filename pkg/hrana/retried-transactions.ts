@@ -1,6 +1,6 @@
 import { messageOf } from "../base/message-of.js";
 import { ReplicationError } from "../replication/errors.js";
-import type { ListenerConnection } from "../sqlite/api/connection.js";
+import type { DerivedId, ListenerConnection } from "../sqlite/api/connection.js";
 import type { ConnectionState } from "../sqlite/format/execution.js";
 import type { Control } from "../sqlite/session/control.js";
 import type { Token } from "../sqlite/sql/tokens.js";
@@ -42,7 +42,7 @@ export class RetriedTransactions {
     this.#counters = counters;
   }
 
-  requestIdOf(call: Call, control: Control | undefined): string | undefined {
+  requestIdOf(call: Call, control: Control | undefined): DerivedId | undefined {
     if (this.#connection.isAutocommit) return call.ids?.ofWrite(call.path);
     return control && this.#commitId(call);
   }
@@ -101,7 +101,7 @@ export class RetriedTransactions {
    */
   async #isApplied(call: Call): Promise<boolean> {
     if (this.#source === undefined) return false;
-    const connection = this.#source.connect({ write: { requestId: this.#commitId(call) } });
+    const connection = this.#source.connect({ write: { ...this.#commitId(call) } });
     try {
       if (!(await connection.begin("immediate"))) return false;
       // The transaction has committed, even if its state cannot be read.
@@ -114,7 +114,7 @@ export class RetriedTransactions {
     }
   }
 
-  #commitId({ ids, memory }: Call): string | undefined {
+  #commitId({ ids, memory }: Call): DerivedId | undefined {
     return ids?.ofCommit(this.#begun?.memory === memory ? this.#begun.path : undefined);
   }
 }

@@ -2,6 +2,7 @@
  * The envelope of a command, in the log and on the wire:
  * `{"Type":7,"Data":"<base64>","Timestamp":"<RFC 3339>","RequestID":"<id>"}`. The transport converts
  * what a peer sends to this canonical form, so the fields of a log entry are always in this order.
+ * From format level 14, `"Attempt":"<id>"` follows a caller's request id.
  */
 
 import { asBuffer } from "../base/bytes.js";
@@ -16,6 +17,8 @@ export const COMMAND_DATA_BYTES_MAX = 16 * 1024 * 1024;
 export interface Envelope {
   /** The idempotency key of the request; empty if the command is not deduplicated. */
   readonly requestId: string;
+  /** Identifies one call under the request id. A resent entry has the same attempt. */
+  readonly attempt?: string | undefined;
   /** The leader's wall clock when it accepted the command, in milliseconds; 0 if missing. */
   readonly timestampMs: number;
   /**
@@ -41,12 +44,14 @@ const LARGE_BYTES = 128 * 1024;
 /** A multiple of 4. */
 const CHUNK_CHARS = 64 * 1024;
 const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;
-const CANONICAL_TAIL = /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"\}$/;
+const CANONICAL_TAIL =
+  /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"(,"Attempt":"[^"\\]*")?\}$/;
 /** The parts around the data of an envelope that is valid and has no escapes. */
 const PLAIN_HEAD = /^\{"Type":(0|[1-9]\d{0,2}),"Data":"/;
 const PLAIN_MIDDLE = /","Timestamp":"([\w:.+-]*)","RequestID":"/y;
 const PLAIN_ID = /^[ !#-[\]-~]*$/;
 const ID_CHARS_MAX = 128;
+const ATTEMPT = /^[\w-]{1,64}(@\d{1,15})?$/;
 
 /** The text before the value of `Data`. */
 export function envelopeHead(type: number): string {
@@ -54,11 +59,17 @@ export function envelopeHead(type: number): string {
 }
 
 /** The text after the value of `Data`. `quotedId` is the request id as a JSON string. */
-export function envelopeTail(timestamp: string, quotedId: string): string {
-  return `,"Timestamp":"${timestamp}","RequestID":${quotedId}}`;
+export function envelopeTail(timestamp: string, quotedId: string, attempt?: string): string {
+  const last = attempt === undefined ? "" : `,"Attempt":"${attempt}"`;
+  return `,"Timestamp":"${timestamp}","RequestID":${quotedId}${last}}`;
 }
 
-/** Returns a payload with another type and data, and the same timestamp and request id. */
+/** A malformed `Attempt` is ignored, like any unknown field. */
+export function parseAttempt(value: unknown): string | undefined {
+  return typeof value === "string" && ATTEMPT.test(value) ? value : undefined;
+}
+
+/** Returns a payload with another type and data, and the same timestamp and ids. */
 export function replaceCommand(payload: Uint8Array, { type, data }: Command): Buffer {
   // Replacing text keeps the exact encoding of the other fields.
   const given = asText(payload);
@@ -151,7 +162,8 @@ export function decodeEnvelope(payload: Uint8Array): Envelope {
   }
   const data = large?.data ?? decodeBase64(envelope.Data ?? "");
   if (data instanceof ReplicationError) return refused(requestId, timestampMs, data);
-  return { requestId, timestampMs, type: envelope.Type, data };
+  const attempt = parseAttempt(envelope.Attempt);
+  return { requestId, attempt, timestampMs, type: envelope.Type, data };
 }
 
 /**
@@ -186,7 +198,7 @@ const scratch = Buffer.allocUnsafeSlow(2048);
 /**
  * Spares the JSON parser's pass over the data, and its copy of it. The base64 decoder rejects every
  * character to which JSON gives a meaning, so the result is the same.
- * @returns undefined unless the envelope is canonical, valid and without escapes
+ * @returns undefined unless the envelope is canonical and valid, without escapes or an attempt
  */
 function matchPlain(payload: Uint8Array): Envelope | undefined {
   const bytes = payload.length <= scratch.length ? scratch : asBuffer(payload);
@@ -211,9 +223,11 @@ function matchPlain(payload: Uint8Array): Envelope | undefined {
   if (payload[idEnd] !== QUOTE || payload[idEnd + 1] !== CLOSING_BRACE) return undefined;
   // A substring would keep the whole payload alive in the idempotency cache.
   const requestId = bytes.toString("latin1", idStart, idEnd);
+  if (!PLAIN_ID.test(requestId)) return undefined;
   const data = decodeBase64(text.slice(lastHead.text.length, end));
-  if (data instanceof ReplicationError || !PLAIN_ID.test(requestId)) return undefined;
-  return { requestId, timestampMs: lastMiddle.timestampMs, type: lastHead.type, data };
+  if (data instanceof ReplicationError) return undefined;
+  const { timestampMs } = lastMiddle;
+  return { requestId, attempt: undefined, timestampMs, type: lastHead.type, data };
 }
 
 /**

@@ -83,6 +83,7 @@ export class PayloadPacker {
     timestamp: string,
     requestId: RequestId,
     durability?: Durability,
+    attempt?: string,
   ): number {
     if (durability !== undefined) this.#wants.push([this.#ends.length, durability]);
     const id = NEEDS_ESCAPE.test(requestId)
@@ -93,7 +94,10 @@ export class PayloadPacker {
     if (type !== this.#frame.type || timestamp !== this.#frame.timestamp)
       this.#frame = frameOf(type, timestamp);
     const { before } = this.#frame;
-    const after = this.#frame.middle + id + ENVELOPE_END;
+    const after =
+      attempt === undefined
+        ? this.#frame.middle + id + ENVELOPE_END
+        : `"${envelopeTail(timestamp, `"${id}"`, attempt)}`;
     this.#reserve(before.length + Math.ceil(bytes.length / 3) * 4 + after.length);
     if (bytes.length <= CHUNK_BYTES) this.#write(before + bytes.toString("base64") + after);
     else {

@@ -95,6 +95,8 @@ export interface WriteOptions extends ApplyOptions {
   readonly claim?: JsonValue | undefined;
   /** @internal How replication orders and admits the write. It is not logged. */
   readonly routing?: WriteRouting | undefined;
+  /** @internal If `requestId` is the hash of a key: `idCreatedMs` of that key. */
+  readonly keyCreatedMs?: number | undefined;
 }
 
 export const READ_LEVELS = ["ONE", "LEADER", "QUORUM", "LOCAL_ONE", "LOCAL_QUORUM", "ALL"] as const;

@@ -69,6 +69,11 @@ export function isUuidV7Before(text: string, limitMs: number): boolean {
   return timeMs < limitMs && UUID_V7.test(text);
 }
 
+/** @returns undefined unless the id is a version 7 UUID */
+export function uuidV7TimeMs(text: string): number | undefined {
+  return UUID_V7.test(text) ? Number.parseInt(text.slice(0, 8) + text.slice(9, 13), 16) : undefined;
+}
+
 function writeHex(codes: number[], start: number, end: number, value: number): void {
   for (let at = end - 1, rest = value; at >= start; at -= 1, rest >>>= 4)
     codes[at] = HEX[rest & 15] as number;

@@ -11,6 +11,8 @@ export interface DecodedEntry {
    * failover, so apply each id only once.
    */
   readonly requestId: string;
+  /** @internal See `Envelope.attempt`. */
+  readonly attempt?: string | undefined;
   /** Wall clock of the node that accepted the command, in milliseconds; equal on every replica. */
   readonly timestampMs: number;
 }
@@ -22,9 +24,9 @@ export interface DecodedEntry {
  */
 export function decodeEntry({ kind, payload }: Entry): DecodedEntry | undefined {
   if (kind !== "command") return undefined;
-  const { type, data, requestId, timestampMs, refusal } = decodeEnvelope(payload);
+  const { type, data, requestId, attempt, timestampMs, refusal } = decodeEnvelope(payload);
   if (refusal !== undefined || typeof type !== "number") return undefined;
-  return { type, data, requestId, timestampMs };
+  return { type, data, requestId, attempt, timestampMs };
 }
 
 /** Like `decodeEntry`, but also finds the command inside a standalone log's first entry. */

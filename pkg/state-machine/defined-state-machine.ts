@@ -466,7 +466,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   async #shouldSave(): Promise<boolean> {
     const { clock, settings, memberRank } = this.#deps;
     const { index, sinceMs, commandBytes } = this.#backlog;
-    const stateBytes = this.#stateBytes;
+    const stateBytes = this.#stateBytes + this.#state.archiveBytes;
     const entries = this.#state.position.index - index;
     const backlog = { entries, commandBytes, elapsedMs: clock.monotonicMs() - sinceMs, stateBytes };
     const isDue = (nextTurnMs: number) => isSnapshotDue(backlog, settings, nextTurnMs);

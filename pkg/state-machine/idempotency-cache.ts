@@ -117,6 +117,12 @@ export class IdempotencyCache {
     this.#newest[chain] = index;
   }
 
+  /** Undoes the last `add`. */
+  removeLast(requestId: string, index: number): void {
+    const back = this.#back[index % this.#options.window] as number;
+    this.#newest[this.#hash(requestId) & (this.#newest.length - 1)] = back === 0 ? 0 : index - back;
+  }
+
   /** Rebuilds the cache from stored entries, which must be in ascending order of index. */
   reload(
     horizonMs: number,

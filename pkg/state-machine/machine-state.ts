@@ -13,10 +13,11 @@ import { atVersion, FIRST_VERSION } from "./at-version.js";
 import type { Steps } from "./capture/steps.js";
 import { malformedCommand, resultUnavailable } from "./check-results.js";
 import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
-import { deduplicate, type RetryRules } from "./deduplicate.js";
+import { Deduplicator, type RetryRules, settle } from "./deduplicate.js";
 import { type CommandContext, reject } from "./definition.js";
 import type { InitialState } from "./initial-state.js";
 import { MACHINE_LIMITS } from "./limits.js";
+import { RequestArchive } from "./request-archive.js";
 import {
   type CachedRequest,
   type Outcome,
@@ -56,6 +57,8 @@ interface Header {
   readonly isEmpty?: boolean;
   /** From format level 9. */
   readonly commands?: string[];
+  /** From format level 14: the chunks of the `RequestArchive`, if it has any. */
+  readonly archive?: readonly Uint8Array[];
   /** See `InitialFields`. It affects no logged command, and earlier releases ignore it. */
   readonly removedFields?: readonly string[];
 }
@@ -68,6 +71,7 @@ const RETRIES: RetryRules<CachedRequest, DecodedEntry> = {
     message:
       "this request id is older than the idempotency window, so it is unknown whether it was applied; read the state, then use a new id",
   },
+  isRefusal: ({ kind }) => kind === OutcomeKind.rejected,
   replay(first, index, { data }) {
     const isReused = first.kind !== OutcomeKind.rejected && first.checksum !== crc32(data);
     return isReused ? "reused" : toResult(index, first, true, first.index);
@@ -87,6 +91,7 @@ export class MachineState<State extends object> {
     | undefined;
   readonly #definition: AnyDefinition<State>;
   readonly #requests: RequestCache;
+  readonly #duplicates: Deduplicator<CachedRequest, DecodedEntry>;
   #application: ApplicationState<State>;
   #position: Position;
   #format: VersionedFormat;
@@ -127,6 +132,11 @@ export class MachineState<State extends object> {
     this.#requests = header.requests
       ? RequestCache.fromImage(header.requests, this.#position.index)
       : new RequestCache();
+    this.#duplicates = new Deduplicator(
+      this.#requests,
+      RETRIES,
+      new RequestArchive(header.archive),
+    );
     this.#outcomesHash = header.outcomesHash ?? 0;
     this.#markedHash = header.markedHash ?? 0;
   }
@@ -148,6 +158,11 @@ export class MachineState<State extends object> {
     return this.#requests.lastCommand;
   }
 
+  /** What the archived request ids add to a snapshot. */
+  get archiveBytes(): number {
+    return this.#duplicates.archive.bytes;
+  }
+
   serializeApplication(): Steps<Buffer> {
     return this.application.serialize();
   }
@@ -160,7 +175,9 @@ export class MachineState<State extends object> {
     const hashes = { outcomesHash: this.#outcomesHash, markedHash: this.#markedHash };
     const format = { level, version, isEmpty, ...(commands && { commands }) };
     const removed = removedFields.length > 0 && { removedFields };
-    const header = serialize({ requests, ...hashes, ...format, ...removed } satisfies Header);
+    const archive = this.#duplicates.archive.toChunks();
+    const optional = { ...removed, ...(archive.length > 0 && { archive }) };
+    const header = serialize({ requests, ...hashes, ...format, ...optional } satisfies Header);
     const length = Buffer.alloc(4);
     length.writeUInt32BE(header.length);
     return { position: this.#position, body: [length, header, state], stateBytes: state.length };
@@ -183,8 +200,9 @@ export class MachineState<State extends object> {
   callOf(entry: Entry): readonly [command: unknown, context: CommandContext] | undefined {
     const { index, term } = entry;
     const command = decodeEntry(entry);
-    if (!command?.requestId || deduplicate(this.#requests, RETRIES, index, command))
-      return undefined;
+    if (!command?.requestId) return undefined;
+    const verdict = this.#duplicates.check(index, command, this.#format.level);
+    if (verdict !== undefined && ("ok" in verdict || verdict.refusal)) return undefined;
     const parsed = parseCommand(command);
     if (rejectUnknown(parsed, this.#format)) return undefined;
     const { requestId, timestampMs } = command;
@@ -247,11 +265,13 @@ export class MachineState<State extends object> {
     reportProgress: () => void,
   ): ApplyResult {
     const { requestId, timestampMs, data } = command;
-    const known = deduplicate(this.#requests, RETRIES, index, command);
-    if (known !== undefined) return known;
-    const { version } = this.#format;
+    const { level, version } = this.#format;
+    const verdict = this.#duplicates.check(index, command, level);
+    if (verdict !== undefined && "ok" in verdict) return verdict;
+    const refusal = verdict?.refusal;
     const parsed = parseCommand(command);
     const outcome =
+      (refusal && { kind: OutcomeKind.rejected, text: `${refusal.code}:${refusal.message}` }) ??
       (command.type === ABORTED_COMMAND
         ? this.#rejectAborted(index, command)
         : rejectUnknown(parsed, this.#format)) ??
@@ -263,7 +283,8 @@ export class MachineState<State extends object> {
         version,
         reportProgress,
       });
-    if (requestId !== "") this.#requests.add(requestId, index, crc32(data), outcome);
+    const key = verdict ? settle(verdict, outcome.kind !== OutcomeKind.rejected) : requestId;
+    if (key !== "") this.#requests.add(key, index, crc32(data), outcome);
     // Hash the text of successful results only: the wording of an error may change between
     // versions.
     const text = outcome.kind === OutcomeKind.applied ? outcome.text : "";

@@ -95,6 +95,10 @@ export class RequestCache {
     this.lastCommand.timestampMs = timestampMs;
   }
 
+  get horizonMs(): number {
+    return this.#lookup.horizonMs;
+  }
+
   #newLookup(window: number): IdempotencyCache {
     return new IdempotencyCache({ window, idAt: (at) => this.#ids[at % WINDOW] });
   }

@@ -19,6 +19,8 @@ type Environment = Record<string, string>;
 interface Node {
   readonly replicator: AnyReplicator;
   add(key: string): Promise<unknown>;
+  /** Sends a write that is refused under the id with which `add` sends this key. */
+  refuse(key: string): Promise<unknown>;
   keys(): Promise<unknown[]>;
   close(): Promise<void>;
 }
@@ -32,6 +34,7 @@ async function openDefined(build: Build, env: Environment, version = 1): Promise
   return {
     replicator: node.replicator,
     add: (requestId) => node.apply(set(requestId), { requestId }),
+    refuse: (requestId) => node.apply({ ...set(requestId), op: "unknown" }, { requestId }),
     keys: () => node.read(({ values }) => [...values.keys()]),
     close: () => node.close(),
   };
@@ -49,6 +52,7 @@ async function openSqlite(build: Build, env: Environment): Promise<Node> {
   return {
     replicator: db.replicator,
     add: (requestId) => db.transaction("add", requestId, { requestId }),
+    refuse: (requestId) => db.execute("INSERT INTO t VALUES (json('{'))", [], { requestId }),
     keys: async () => (await db.query("SELECT k FROM t ORDER BY rowid")).map(({ k }) => k),
     close: () => db.close(),
   };
@@ -84,6 +88,8 @@ describe("an application of the previous release", requires("history"), () => {
         await findLeader();
         for (const node of nodes) {
           const key = `k${written.length}`;
+          for (const other of nodes)
+            await expect(other.refuse(key)).rejects.toThrow(/unknown|JSON/);
           await node.add(key);
           written.push(key);
         }
@@ -108,6 +114,7 @@ describe("an application of the previous release", requires("history"), () => {
       await expect.poll(() => statusOf(nodes[0]), WAIT).toMatchObject({ level: LEVEL_NEWEST });
       await expect(deploy(0, "previous")).rejects.toThrow(refusal);
       await deploy(0, "current");
+      for (const key of written) expect(await nodes[0]?.add(key)).toMatchObject({ replayed: true });
     },
   );
 

@@ -50,5 +50,6 @@ export class Entries {
 
 interface CommandFields {
   readonly RequestID?: string;
+  readonly Attempt?: string | undefined;
   readonly Timestamp?: string;
 }

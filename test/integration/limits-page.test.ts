@@ -15,6 +15,7 @@ import { HRANA_LIMITS as hrana } from "../../pkg/hrana/limits.js";
 import { DEFAULT_LIMITS as replication } from "../../pkg/replication/limits.js";
 import { MEMBERS_MAX } from "../../pkg/replication/raft/core/membership.js";
 import { SET_ASIDE_ITEMS_MAX } from "../../pkg/replication/set-aside/index.js";
+import { ARCHIVE_LIMITS } from "../../pkg/state-machine/request-archive.js";
 import { REGION_LIMITS as region } from "../../pkg/storage/crdt/limits.js";
 import { FULLTEXT_LIMITS as fulltext } from "../../pkg/storage/fulltext/limits.js";
 import { CREATION_LIST_BYTES_MAX } from "../../pkg/storage/graph/creation-batch.js";
@@ -39,10 +40,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["nesting depth of a value", count(storage.valueDepthMax), "`INVALID`"],
     ["SQL primary or unique key", bytes(storage.rowKeyBytesMax), "`54000`"],
     [
-      "log entries with retained changes and request ids",
+      "log entries with retained changes and results",
       count(storage.rememberedRequestsMax),
       "`COMPACTED`; see [retries](../concepts/durability.md#retries)",
     ],
+    ["request ids in 24 hours, except UUIDv7", count(ARCHIVE_LIMITS.undatedIdsMax), "`OVERLOADED`"],
   ],
   Writes: [
     ["size of a batch or write set", bytes(storage.commandBytesMax), "`TOO_LARGE`"],

@@ -191,9 +191,8 @@ describe("driver and node", () => {
     expect((await node.node("a"))?.version).toBeGreaterThan(index);
     const long = "x".repeat(128);
     const missing = [{ op: "delete_node", id: "none" }] as const;
-    const remembered = { code: "NOT_FOUND", details: { replayed: true } };
     expect(await outcomeOf(time.run(node.write(missing, long), LIMIT))).toBe("NOT_FOUND");
-    await expect(time.run(node.write(missing, long), LIMIT)).rejects.toMatchObject(remembered);
+    expect(await outcomeOf(time.run(node.write(put("b"), long), LIMIT))).toBe("ok");
   });
 
   it("writes beyond the pending limit fail with OVERLOADED and have no effect", async () => {

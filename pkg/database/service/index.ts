@@ -60,7 +60,7 @@ export type {
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../storage/index.js";
 export { isReadOnlyRequest } from "./access-mode.js";
 export { createService } from "./create-service.js";
-export { type FindRequest, findOutcome } from "./request-id.js";
+export { type FindRequest, findOutcome, refusingArchived } from "./request-id.js";
 export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.js";
 export type { EncodedBatch } from "./shared-batches.js";
 export type { UserRequest } from "./users/user-request.js";

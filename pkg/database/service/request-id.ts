@@ -1,5 +1,8 @@
 import { invalid } from "../../admin/invalid-field.js";
 import { parseRequestId, type RequestId } from "../../base/index.js";
+import { roundId } from "../../replication/attempt.js";
+import { ReplicationError } from "../../replication/errors.js";
+import type { Clock } from "../../runtime/index.js";
 import type { CachedRequest } from "../../storage/index.js";
 
 /** @throws ReplicationError `INVALID` if the string is not a valid request id */
@@ -13,16 +16,26 @@ export function toRequestId(text: string | undefined): RequestId | undefined {
 export type FindRequest = (requestId: string) => Promise<CachedRequest | undefined>;
 
 /**
- * Looks up the last outcome of a request id. The replicator resubmits a request whose id was refused
- * before as `id~2`, `id~3` and so on.
+ * Makes the retry of a request that has left the idempotency window fail before it runs again. It
+ * might otherwise see its own effects, and report another result without a commit.
  */
+export function refusingArchived(find: FindRequest, clock: Clock): FindRequest {
+  return async (requestId) => {
+    const found = await find(requestId);
+    if (found?.archivedUntilMs === undefined || found.ok) return found;
+    if (clock.wallMs() > found.archivedUntilMs) return undefined;
+    throw new ReplicationError(found.code, found.message);
+  };
+}
+
+/** Looks up the last outcome of a request id and its rounds. It omits the refusals of attempts. */
 export async function findOutcome(
   find: FindRequest,
   id: string,
 ): Promise<CachedRequest | undefined> {
   let last = await find(id);
   for (let round = 2; last?.ok === false; round += 1) {
-    const next = await find(`${id}~${round}`);
+    const next = await find(roundId(id, round));
     if (next === undefined) break;
     last = next;
   }

@@ -19,21 +19,10 @@ export class CallQueue {
   /** Set by the write that was submitted last, if it holds the queue. */
   #held: Promise<void> | undefined;
 
-  #size = 0;
-
   /** @param expired - builds the error of a write that times out or is aborted in the queue */
   constructor(timers: Timers, expired: () => ReplicationError = notSent) {
     this.#timers = timers;
     this.#expired = expired;
-  }
-
-  /** The number of writes that wait for their turn. */
-  get size(): number {
-    return this.#size;
-  }
-
-  get isEmpty(): boolean {
-    return this.#tail === undefined;
   }
 
   /** @param submit - may call `hold` before it returns */
@@ -68,9 +57,7 @@ export class CallQueue {
     const end = (): void => ended.reject(this.#expired());
     const cancel = this.#timers.after(timeoutMs || WAIT_MS_MAX, end);
     const unsubscribe = signal && onAbort(signal, end);
-    this.#size += 1;
     return Promise.race([waiting, ended.promise]).finally(() => {
-      this.#size -= 1;
       cancel();
       unsubscribe?.();
     });

@@ -54,12 +54,7 @@ export type WriteResultData =
       readonly replayed: boolean;
       readonly value: JsonValue;
     }
-  | {
-      readonly call: number;
-      readonly error: ErrorData;
-      /** The state machine has rejected the write. */
-      readonly isRejection?: true;
-    };
+  | { readonly call: number; readonly error: ErrorData };
 
 export interface PositionResponse {
   readonly kind: "position";
@@ -84,6 +79,8 @@ export type FromNode =
   | { readonly kind: "event"; readonly event: ReplicatorEvent | ConflictEvent }
   /** For this long from now, default write timeouts do not expire. */
   | { readonly kind: "grace"; readonly ms: number }
+  /** The format level that the node has applied, if its state machine has one. */
+  | { readonly kind: "level"; readonly level: number }
   | { readonly kind: "timelines"; readonly timelines: BookmarkTimelines }
   | { readonly kind: "failed"; readonly error: ErrorData }
   | { readonly kind: "stopped"; readonly error?: ErrorData };
@@ -98,7 +95,7 @@ export interface NodeChannel {
 }
 
 /**
- * Starts the node and opens a channel to it. The first message delivered is `started` or
- * `start_failed`, and the last is `stopped`.
+ * Starts the node and opens a channel to it. It delivers `started` or `start_failed`, and
+ * the last message is `stopped`.
  */
 export type OpenChannel = (deliver: (message: FromNode) => void) => NodeChannel;

@@ -66,6 +66,7 @@ export class NodeHost<State, I extends Kind, E extends Kind> {
           onFailure: (error) => deliver({ kind: "failed", error: describeFailure(error) }),
         },
       });
+      this.#deps.level?.watch((level) => deliver({ kind: "level", level }));
       const lease = this.#node.readLease.memory;
       deliver({ kind: "started", health: this.#node.health(), lease });
       if (this.#stopWanted) this.onMessage({ kind: "stop" });
@@ -204,15 +205,8 @@ export function toWriteResultData({ call, result: outcome }: ClientResult): Writ
     const details = { outcome: "applied", committed: { index, term }, hint } as const;
     return { call, error: { code, message, details } };
   }
-  return {
-    call,
-    error: {
-      code,
-      message,
-      details: { ...(replayed && { replayed }), ...applicationErrorsOf(result) },
-    },
-    isRejection: true,
-  };
+  const details = { ...(replayed && { replayed }), ...applicationErrorsOf(result) };
+  return { call, error: { code, message, details } };
 }
 
 /** Converts any error to `ErrorData`. The hint is kept, but not the stack trace. */

@@ -2,8 +2,10 @@ import { describe, expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
 import { type NodeId, type RequestId, toLogIndex, toTerm } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
+import { decodeEnvelope } from "../command-envelope.js";
 import type { Health } from "../health-types.js";
 import { DEFAULT_LIMITS } from "../limits.js";
+import { unpackPayloads } from "../payload.js";
 import type { FromNode, ToNode } from "./channel.js";
 import { ReplicatorClient } from "./replicator-client.js";
 
@@ -60,26 +62,37 @@ describe("replicator client in a cluster", () => {
     expect(await client.read()).toEqual({ index: 7, term: 2 });
   });
 
-  it("writes that wait behind the retry of a rejected id count toward the limit", async () => {
+  it("CL-8 below level 14, no write waits for the rounds of a refused id", async () => {
+    const time = new VirtualTime();
     let deliver: (message: FromNode) => void = () => {};
+    const sent: string[] = [];
+    const send = (message: ToNode): void => {
+      if (message.kind !== "propose") return;
+      sent.push(...unpackPayloads(message.packed).map((one) => decodeEnvelope(one).requestId));
+    };
     const client = new ReplicatorClient({
-      ...depsOn(new VirtualTime().clock()),
-      limits: { ...DEFAULT_LIMITS, pendingProposalsMax: 3 },
+      ...depsOn(time.clock()),
       open: (toClient) => {
         deliver = toClient;
-        return { send: () => {}, close: async () => {} };
+        return { send, close: async () => {} };
       },
     });
     void client.start();
+    deliver({ kind: "level", level: 13 });
     deliver({ kind: "started", health: { nodeId: "n1" } as Health });
     const write = (requestId: string) =>
-      client.apply({ type: 128, data: new Uint8Array(1) }, { requestId });
-    const rejected = write("a");
-    const error = { code: "CONFLICT", message: "no", details: {} } as const;
-    deliver({ kind: "answers", answers: [{ call: 1, error, isRejection: true }] });
-    await expect(rejected).rejects.toMatchObject({ code: "CONFLICT" });
-    for (const id of ["a", "b", "c"]) void write(id);
-    await expect(write("d")).rejects.toThrow("3 writes are already waiting");
+      client.apply({ type: 128, data: new Uint8Array(1) }, { requestId }).catch(() => {});
+    const refuse = async (call: number, details: object): Promise<void> => {
+      await time.advance(10);
+      const error = { code: "CONFLICT", message: "no", details } as const;
+      deliver({ kind: "answers", answers: [{ call, error }] });
+      await time.advance(10);
+    };
+    void write("a");
+    await refuse(1, {});
+    for (const id of ["a", "b"]) void write(id);
+    await refuse(2, { replayed: true });
+    expect(sent).toEqual(["a", "a", "b", "a~2"]);
   });
 
   it("requests wait for a starting node, up to their timeout", async () => {

@@ -55,6 +55,7 @@ import type {
   WriteOptions,
 } from "../replicator.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
+import { Attempts } from "./attempts.js";
 import { withCallerStack } from "./caller-stack.js";
 import type {
   FromNode,
@@ -69,7 +70,6 @@ import { applyHealthEvent, failedHealth } from "./health-events.js";
 import { MemberCalls } from "./member-calls.js";
 import { lacksWrite, PendingWrites } from "./pending-writes.js";
 import { retryUntilDeadline } from "./read-retries.js";
-import { RequestRounds } from "./request-rounds.js";
 import { SharedBarriers } from "./shared-barriers.js";
 import { startObstacles, stateProblemsOf } from "./state-problems.js";
 import { WriteBatcher } from "./write-batcher.js";
@@ -141,7 +141,7 @@ export class ReplicatorClient implements Replicator {
   readonly #deps: ClientDeps;
   readonly #batcher: WriteBatcher;
   readonly #pending: PendingWrites;
-  readonly #rounds: RequestRounds;
+  readonly #attempts: Attempts;
   readonly #barriers: SharedBarriers<ReadRequest, Position>;
   readonly #consistency: WriteConsistency | undefined;
   readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
@@ -168,11 +168,7 @@ export class ReplicatorClient implements Replicator {
     this.#batcher = new WriteBatcher(deps.clock, deps.timers, deps.limits, (message) =>
       this.#channel?.send(message),
     );
-    this.#rounds = new RequestRounds({
-      ...deps,
-      refusal: () => this.#refusal(),
-      propose: this.#propose.bind(this),
-    });
+    this.#attempts = new Attempts({ ...deps, propose: this.#propose.bind(this) });
     this.#pending = new PendingWrites(deps.clock, deps.timers, (calls) =>
       this.order(EXPIRE_ACTION, { calls }, { timeoutMs: EXPIRY_REPORT_MS }),
     );
@@ -187,7 +183,7 @@ export class ReplicatorClient implements Replicator {
           const refusal = this.#refusal();
           return refusal
             ? Promise.reject(refusal)
-            : this.#rounds.submit(command, timeoutMs, options);
+            : this.#attempts.submit(command, timeoutMs, options);
         },
         request: (action, timeoutMs) => this.order(action, { wait: false }, { timeoutMs }),
       });
@@ -262,7 +258,7 @@ export class ReplicatorClient implements Replicator {
       this.#deps.limits.commitTimeoutMs + extraTimeoutMs(command.data.byteLength);
     if (this.#consistency !== undefined)
       return this.#consistency.write(command, timeoutMs, options);
-    return this.#rounds.submit(command, timeoutMs, options);
+    return this.#attempts.submit(command, timeoutMs, options);
   }
 
   #propose(
@@ -270,6 +266,7 @@ export class ReplicatorClient implements Replicator {
     requestId: RequestId,
     timeoutMs: number,
     { durability, signal, term, routing, claim, timeoutMs: explicitMs }: WriteOptions,
+    attempt?: string,
   ): Promise<Receipt> {
     const call = this.#nextCall;
     this.#nextCall += 1;
@@ -277,6 +274,7 @@ export class ReplicatorClient implements Replicator {
       type,
       data,
       requestId,
+      attempt,
       timestamp: this.#timestamp(),
       durability,
       routing: term === undefined ? routing : { ...STABLE_SHAPE, ...routing, term },
@@ -330,7 +328,7 @@ export class ReplicatorClient implements Replicator {
       return new ReplicationError("SHUTTING_DOWN", "the node is stopping");
     }
     if (this.#phase === "closed") return new ReplicationError("CLOSED", "the node was shut down");
-    const waiting = this.#pending.size + this.#rounds.queued + (this.#consistency?.size ?? 0);
+    const waiting = this.#pending.size + (this.#consistency?.size ?? 0);
     if (waiting >= this.#deps.limits.pendingProposalsMax) {
       return new ReplicationError("OVERLOADED", `${waiting} writes are already waiting`, {
         retryAfterMs: this.#deps.limits.applyRetryMs,
@@ -683,6 +681,9 @@ export class ReplicatorClient implements Replicator {
       case "grace":
         this.#pending.setGrace(message.ms);
         return;
+      case "level":
+        this.#attempts.level = message.level;
+        return;
       case "timelines":
         this.#timelines = message.timelines;
         return;
@@ -700,9 +701,7 @@ export class ReplicatorClient implements Replicator {
 
   #onWriteResult(result: WriteResultData): void {
     if ("error" in result) {
-      const error = fromErrorData(result.error);
-      if (result.isRejection) this.#rounds.rejections.add(error);
-      this.#pending.reject(result.call, error);
+      this.#pending.reject(result.call, fromErrorData(result.error));
       return;
     }
     const { call, index, term, durability, replayed, value } = result;

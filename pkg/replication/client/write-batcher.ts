@@ -12,6 +12,7 @@ interface UnencodedWrite
   extends Command,
     Pick<Write, "durability" | "routing" | "claim" | "deadlineMs"> {
   readonly requestId: RequestId;
+  readonly attempt?: string | undefined;
   readonly timestamp: string;
 }
 
@@ -56,7 +57,7 @@ export class WriteBatcher {
     const { type, data, timestamp, requestId, durability, routing, claim, deadlineMs } = write;
     const at = this.#packer.count;
     if (at === 0) this.#firstCall = call;
-    this.#packer.add(type, data, timestamp, requestId, durability);
+    this.#packer.add(type, data, timestamp, requestId, durability, write.attempt);
     if (claim !== undefined) this.#packer.claim(claim);
     if (routing !== undefined) {
       this.#routings ??= [];

@@ -36,6 +36,7 @@ export const WRITE_RULES: OptionRules<WriteOptions> = {
   term: { ...strict(COUNT), resembles: /^fenc/ },
   claim: INTERNAL,
   routing: INTERNAL,
+  keyCreatedMs: INTERNAL,
 };
 
 export const READ_RULES: OptionRules<StateReadOptions> = {

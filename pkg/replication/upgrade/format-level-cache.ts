@@ -4,6 +4,7 @@ import type { FormatInfo, StateMachine } from "../ports/index.js";
 export class FormatLevelCache {
   readonly #machine: Pick<StateMachine, "format">;
   #format: FormatInfo | undefined;
+  #listener: ((level: number) => void) | undefined;
 
   private constructor(machine: Pick<StateMachine, "format">) {
     this.#machine = machine;
@@ -29,5 +30,12 @@ export class FormatLevelCache {
    */
   async refresh(): Promise<void> {
     this.#format = await this.#machine.format?.();
+    if (this.#format !== undefined) this.#listener?.(this.#format.level);
+  }
+
+  /** Reports the level now, and after each refresh. Replaces the previous listener. */
+  watch(listener: (level: number) => void): void {
+    this.#listener = listener;
+    if (this.#format !== undefined) listener(this.#format.level);
   }
 }

@@ -102,16 +102,24 @@ export interface SavedTransaction {
   readonly savepoints: readonly string[];
 }
 
+/** A request id that is the hash of a key; see `WriteOptions.keyCreatedMs`. */
+export interface DerivedId {
+  readonly requestId: string;
+  readonly keyCreatedMs: number | undefined;
+}
+
+export type WriteId = string | DerivedId;
+
 /** The connection of a remote client, whose requests a proxy may repeat. */
 export interface ListenerConnection extends TransactionConnection {
   save(): SavedConnection;
   /** @param failure - if given, the connection is in a failed transaction, whose statements throw it */
   restore(saved: SavedConnection, failure?: Error): void;
   /** @param requestId - identifies a write outside a transaction, or a COMMIT */
-  execute(sql: string, params?: SqlParams, requestId?: string): Promise<ConnectionResult>;
+  execute(sql: string, params?: SqlParams, requestId?: WriteId): Promise<ConnectionResult>;
   /**
    * Runs the statements as one immediate transaction, which the first error rolls back. Rejects if
    * that transaction cannot begin, or its outcome is unknown.
    */
-  batch(statements: readonly BatchStatement[], requestId?: string): Promise<BatchResult>;
+  batch(statements: readonly BatchStatement[], requestId?: WriteId): Promise<BatchResult>;
 }

@@ -16,6 +16,7 @@ import type {
   SavedConnection,
   SavedTransaction,
   TransactionMode,
+  WriteId,
 } from "../api/connection.js";
 import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
 import type { CommandBody, PackedResult } from "../format/command.js";
@@ -86,7 +87,7 @@ interface OpenTransaction {
 
 interface BeginOptions {
   readonly mayBeDuplicate?: boolean;
-  readonly requestId?: string | undefined;
+  readonly requestId?: WriteId | undefined;
   readonly yieldable?: Yieldable;
 }
 
@@ -169,7 +170,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async execute(
     sql: string,
     given?: SqlParams,
-    requestId?: string,
+    requestId?: WriteId,
     rowsMax?: number,
   ): Promise<ConnectionResult> {
     const params = checkParams(given);
@@ -178,7 +179,7 @@ export class ReplicatedConnection implements ListenerConnection {
     );
   }
 
-  async batch(given: readonly BatchStatement[], requestId?: string): Promise<BatchResult> {
+  async batch(given: readonly BatchStatement[], requestId?: WriteId): Promise<BatchResult> {
     const statements = given.map(({ sql, params }) => [sql, checkParams(params)] as const);
     return this.#inOrder(async () => {
       if (this.#open !== undefined) throw misuse(NESTED);
@@ -325,7 +326,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async #execute(
     sql: string,
     params: SqlParams,
-    requestId?: string,
+    requestId?: WriteId,
     rowsMax?: number,
   ): Promise<PackedResult> {
     const control = parseControl(sql);
@@ -349,7 +350,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async #run(
     given: StatementInfo,
     params: SqlParams,
-    requestId?: string,
+    requestId?: WriteId,
     rowsMax?: number,
   ): Promise<PackedResult> {
     const admitted = this.#temporaries.admit(given);
@@ -440,7 +441,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async #autocommit(
     info: StatementInfo,
     params: SqlParams,
-    requestId?: string,
+    requestId?: WriteId,
   ): Promise<PackedResult> {
     checkLasting(info);
     const body = ["statement", info.sql, params, this.#state()] as const;
@@ -448,7 +449,7 @@ export class ReplicatedConnection implements ListenerConnection {
     return (await this.#send<[PackedResult]>(body, requestId))[0];
   }
 
-  async #send<T>(body: CommandBody, requestId: string | undefined): Promise<T> {
+  async #send<T>(body: CommandBody, requestId: WriteId | undefined): Promise<T> {
     const { sender, commitTimeoutMs } = this.#deps;
     const write = this.#writeOptions(requestId);
     const waitMs = this.#pragmas.busyMs;
@@ -463,12 +464,13 @@ export class ReplicatedConnection implements ListenerConnection {
     return result;
   }
 
-  #writeOptions(requestId: string | undefined): CommandOptions {
+  #writeOptions(requestId: WriteId | undefined): CommandOptions {
     const { write = {} } = this.#options;
-    return requestId === undefined ? write : { ...write, requestId };
+    if (requestId === undefined) return write;
+    return { ...write, ...(typeof requestId === "string" ? { requestId } : requestId) };
   }
 
-  #batchDeps(requestId: string | undefined): BatchDeps {
+  #batchDeps(requestId: WriteId | undefined): BatchDeps {
     return {
       hasRequestId: this.#writeOptions(requestId).requestId !== undefined,
       state: () => this.#state(),
@@ -482,7 +484,7 @@ export class ReplicatedConnection implements ListenerConnection {
     };
   }
 
-  async #control(control: Control, requestId?: string): Promise<PackedResult> {
+  async #control(control: Control, requestId?: WriteId): Promise<PackedResult> {
     if (control.kind === "pragma") return this.#pragma(control.pragma);
     if (control.kind === "begin") await this.#begin(control.mode);
     else if ("name" in control) await this.#savepoint(control.kind, control.name, requestId);
@@ -544,12 +546,12 @@ export class ReplicatedConnection implements ListenerConnection {
   }
 
   /** Stores the connection's state under the request id, so that a retry can continue with it. */
-  #commitStatement(requestId: string | undefined): Promise<Committed> {
+  #commitStatement(requestId: WriteId | undefined): Promise<Committed> {
     this.#pragmas.toggled.delete("defer_foreign_keys");
     return this.#commit(requestId === undefined ? undefined : this.#state(), requestId);
   }
 
-  async #commit(result: unknown, requestId?: string): Promise<Committed> {
+  async #commit(result: unknown, requestId?: WriteId): Promise<Committed> {
     const open = this.#open;
     if (open === undefined) throw misuse("cannot commit - no transaction is active");
     try {
@@ -590,7 +592,7 @@ export class ReplicatedConnection implements ListenerConnection {
   async #savepoint(
     kind: "savepoint" | "release" | "rollback to",
     name: string,
-    requestId?: string,
+    requestId?: WriteId,
   ): Promise<void> {
     if (kind === "savepoint") this.#open ??= { mode: "savepoint", savepoints: [], phase: READING };
     if (kind === "rollback to") this.#restartIfLost(name);

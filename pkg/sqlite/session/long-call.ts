@@ -1,4 +1,5 @@
 import { onAbort } from "../../base/on-abort.js";
+import { GENERATED_PREFIX } from "../../replication/attempt.js";
 import { type ErrorDetails, ReplicationError } from "../../replication/errors.js";
 import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/mode/large-entries.js";
 import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
@@ -88,6 +89,6 @@ export async function sendLongWrite<T>(
   const barrier = sender.beforeCommit?.();
   if (barrier !== undefined) await barrier;
   if (deps.resolveMs === undefined) return send(write.options);
-  const options = { requestId: sender.nextId(), ...write.options };
+  const options = { requestId: GENERATED_PREFIX + sender.nextId(), ...write.options };
   return resolveOutcome(deps, write.isAbandoned, () => send(options));
 }

@@ -10,7 +10,12 @@ import type { ApplyResult, Entry } from "../../replication/ports/index.js";
 import { systemClock } from "../../runtime/node/time.js";
 import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.js";
 import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
-import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
+import {
+  type Admission,
+  Deduplicator,
+  type RetryRules,
+  settle,
+} from "../../state-machine/deduplicate.js";
 import { readLevelEntry } from "../../state-machine/versions.js";
 import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
 import { type Connection, libraryVersion, type Statement } from "../file/connection.js";
@@ -45,6 +50,7 @@ import { hasAllParts } from "./transcript-parts.js";
 interface Request extends CommandContext {
   readonly entry: Entry;
   readonly command: SqliteCommand;
+  readonly admission: Admission | undefined;
   /** Its result, while the open transaction holds its effects from before it was logged. */
   held: string | undefined;
 }
@@ -70,6 +76,7 @@ const RETRIES: RetryRules<Outcome | "evicted"> = {
     message:
       "this request id is older than the idempotency window, so it is unknown whether it was applied; read the data, then use a new id",
   },
+  isRefusal: (first) => first !== "evicted" && first.code !== null,
   // `Sender` detects a reused id. Rejecting it here would contradict the outcomes that 0.4.0 recorded.
   replay: (first, index) =>
     first === "evicted"
@@ -80,6 +87,7 @@ const DEFERRED_VIOLATION: Outcome = {
   code: "CONSTRAINT_VIOLATED",
   text: "SQLITE_CONSTRAINT_FOREIGNKEY: FOREIGN KEY constraint failed",
 };
+const COMMIT_MARGIN_MS = 600_000;
 const MALFORMED: Outcome = { code: "INVALID", text: "the command is not one of openSqlite" };
 
 /**
@@ -94,6 +102,7 @@ export class Applier {
   committed: Position;
   readonly #deps: ApplierDeps;
   readonly #requests: Requests;
+  readonly #duplicates: Deduplicator<Outcome | "evicted">;
   readonly #files: FileWriter;
   readonly #statements: Record<"begin" | "commit" | "save" | "dataVersion", Statement>;
   readonly #sqliteVersions: Set<string>;
@@ -110,6 +119,7 @@ export class Applier {
     this.committed = this.metadata.position;
     this.#deps = deps;
     this.#requests = new Requests(connection, this.metadata);
+    this.#duplicates = new Deduplicator(this.#requests, RETRIES, this.#requests.archive);
     this.#files = new FileWriter(connection, this.metadata);
     this.#statements = {
       begin: connection.prepare("BEGIN IMMEDIATE"),
@@ -139,25 +149,26 @@ export class Applier {
       this.#applyFiles(entry, command.body[1], command.chunk);
       return undefined;
     }
-    // The leader has looked up the request id of a command that it executed.
-    const known =
-      execution?.index === index ? undefined : deduplicate(this.#requests, RETRIES, index, decoded);
-    if (known !== undefined || command === undefined) {
-      this.#deps.onResult(entry, known ?? toResult(index, MALFORMED));
+    const isExecuted = execution?.index === index;
+    const verdict = this.#duplicates.check(index, decoded, this.metadata.level, isExecuted);
+    const isKnown = verdict !== undefined && "ok" in verdict;
+    if (isKnown || command === undefined) {
+      this.#deps.onResult(entry, isKnown ? verdict : toResult(index, MALFORMED));
       this.#skip(entry);
       return undefined;
     }
     const [kind, checksum, chunks] = command.body;
     const { upload } = this.metadata;
-    if (kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks)
+    const adopts = kind === "adopt" && upload?.checksum === checksum && upload.chunks === chunks;
+    if (!verdict?.refusal && (adopts || mayInstall(this.metadata, command.body)))
       return command.body;
-    if (mayInstall(this.metadata, command.body)) return command.body;
     const { data } = command;
     const expected =
       kind === "call" && !execution ? this.#deps.outcomes?.expected(entry) : undefined;
     const request = {
       entry,
       command,
+      admission: verdict,
       index,
       term,
       data,
@@ -167,8 +178,8 @@ export class Applier {
       effects: 0,
       held: held?.result,
     };
-    const failure = execution && this.#failureOf(execution, index);
-    if (failure === STALE) request.requestId = "";
+    const failure = verdict?.refusal ?? (execution && this.#failureOf(execution, index));
+    if (failure === STALE) Object.assign(request, { requestId: "", admission: undefined });
     if (failure !== undefined) this.#finish(request, { code: failure.code, text: failure.message });
     else {
       this.#checkSqliteVersion(data);
@@ -179,17 +190,14 @@ export class Applier {
 
   /** Whether the request id decides the result of a command at `index`. */
   isKnown(index: LogIndex, request: DecodedEntry): boolean {
-    return deduplicate(this.#requests, RETRIES, index, request) !== undefined;
+    const verdict = this.#duplicates.check(index, request, this.metadata.level);
+    return verdict !== undefined && ("ok" in verdict || verdict.refusal !== undefined);
   }
 
-  /** Follows the ids under which a client repeats a request that was rejected. */
-  wasApplied(requestId: string): boolean {
-    for (let round = 1; ; round += 1) {
-      const id = round === 1 ? requestId : `${requestId}~${round}`;
-      const first = this.#requests.find(id, this.metadata.position.index + 1);
-      if (first === undefined) return false;
-      if (first === "evicted" || first.code === null) return true;
-    }
+  /** @param nowMs - an archived id counts only if it will outlast the commit that looks it up */
+  wasApplied(requestId: string, nowMs: number): boolean {
+    const { first } = this.#duplicates.findApplied(requestId, this.metadata.position.index + 1);
+    return first !== undefined || this.#requests.archive.has(requestId, nowMs + COMMIT_MARGIN_MS);
   }
 
   commit(): void {
@@ -320,7 +328,7 @@ export class Applier {
             this.commit();
             return text;
           });
-      if (outcome.code !== null) this.#requests.reject(request.index, outcome);
+      if (outcome.code !== null) this.#requests.reject(index, outcome, request.admission);
       if (outcome.code !== null && request.command.execution)
         this.metadata.failedCommitIndex = index;
     }
@@ -362,8 +370,10 @@ export class Applier {
     return `[${commandChecksum(request.data)},${result}]`;
   }
 
-  #record({ entry, command, index, requestId, timestampMs }: Request, outcome: Outcome): void {
-    this.#requests.add(index, requestId, timestampMs, outcome);
+  #record(request: Request, outcome: Outcome): void {
+    const { entry, command, index, requestId, timestampMs, admission } = request;
+    const key = admission ? settle(admission, outcome.code === null) : requestId;
+    this.#requests.add(index, key, timestampMs, outcome);
     this.metadata.trace = crc32(outcome.code ?? outcome.text, this.metadata.trace);
     recordWrite(this.metadata, command, { index, hasSucceeded: outcome.code === null });
     this.metadata.commandIndex = index;

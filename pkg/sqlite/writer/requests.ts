@@ -1,5 +1,7 @@
 import type { ErrorCode } from "../../replication/errors.js";
+import type { Admission } from "../../state-machine/deduplicate.js";
 import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
+import { type ChunkTable, RequestArchive } from "../../state-machine/request-archive.js";
 import type { Connection, Statement } from "../file/connection.js";
 import type { Metadata } from "../file/metadata.js";
 import { ENTRY_LIMITS } from "../limits.js";
@@ -22,9 +24,12 @@ interface RequestRow {
 
 /**
  * The idempotency cache. New rows stay in memory until `write`, because `OR ROLLBACK` in a later
- * entry can undo the open transaction.
+ * entry can undo the open transaction. The archive's chunks are the rows of `_nornic_results` with
+ * negative keys.
  */
 export class Requests {
+  readonly archive: RequestArchive;
+  readonly #chunks: ChunkTable;
   readonly #metadata: Metadata;
   readonly #rows = new Map<number, RequestRow>();
   readonly #longResults = new Map<number, string>();
@@ -42,9 +47,17 @@ export class Requests {
     };
     this.#results = {
       select: prepare("SELECT result FROM _nornic_results WHERE end_offset = ?").pluck(),
-      insert: prepare("INSERT INTO _nornic_results VALUES (?, ?)"),
-      prune: prepare("DELETE FROM _nornic_results WHERE end_offset <= ?"),
+      insert: prepare("REPLACE INTO _nornic_results VALUES (?, ?)"),
+      prune: prepare("DELETE FROM _nornic_results WHERE end_offset BETWEEN ? AND ?"),
     };
+    this.#chunks = {
+      put: (key, chunk) => this.#results.insert.run(-key, chunk),
+      delete: (first, last) => this.#results.prune.run(-last, -first),
+    };
+    const chunks = prepare(
+      "SELECT result FROM _nornic_results WHERE end_offset < 0 ORDER BY end_offset DESC",
+    );
+    this.archive = new RequestArchive(chunks.pluck().iterate() as Iterable<Buffer>);
     const stored = prepare(
       `SELECT log_index AS "index", at_ms AS timestampMs, id AS requestId
        FROM _nornic_requests ORDER BY log_index`,
@@ -62,6 +75,10 @@ export class Requests {
       code,
       text: this.#longResults.get(result) ?? (this.#results.select.get(result) as string),
     };
+  }
+
+  get horizonMs(): number {
+    return this.#lookup.horizonMs;
   }
 
   isExpired(requestId: string, timestampMs: number): boolean {
@@ -86,9 +103,14 @@ export class Requests {
   }
 
   /** Replaces the outcome of the last request, whose commit has failed. */
-  reject(index: number, { code, text }: Outcome): void {
+  reject(index: number, { code, text }: Outcome, admission: Admission | undefined): void {
     const row = this.#rows.get(index) as RequestRow;
-    this.#rows.set(index, { ...row, code, result: text });
+    const id = admission?.refusedKey ?? row.id;
+    this.#rows.set(index, { ...row, id, code, result: text });
+    if (admission?.onApplied !== undefined) this.archive.removeLast();
+    if (id === row.id) return;
+    this.#lookup.removeLast(row.id, index);
+    this.#lookup.add(id, index);
   }
 
   write(): void {
@@ -100,12 +122,14 @@ export class Requests {
     }
     for (const [end, text] of this.#longResults) this.#results.insert.run(end, text);
     if (this.#longResults.size > 0)
-      this.#results.prune.run(metadata.resultChars - longResultCharsMax);
+      this.#results.prune.run(0, metadata.resultChars - longResultCharsMax);
+    if (this.archive.isChanged) this.archive.save(this.#chunks);
   }
 
   onCommitted(): void {
     this.#rows.clear();
     this.#longResults.clear();
+    if (this.archive.isChanged) this.archive.onSaved();
   }
 
   #row(index: number): RequestRow | undefined {

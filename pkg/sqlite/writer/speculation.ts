@@ -143,16 +143,19 @@ export class Speculation {
     const base = metadata.position.index;
     const endMs = this.#clock.monotonicMs() + SQLITE_LIMITS.groupMsMax;
     const group: Executed[] = [];
-    const ids = new Set<string>();
+    const attempts = new Map<string, string | undefined>();
     for (const entry of entries) {
       const decoded = decodeEntry(entry);
       const command = decoded && decodeCommand(decoded.type, decoded.data);
       if (group.length > 0 && !this.#canFollow(command)) break;
       if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
+      const { requestId, attempt } = decoded;
+      const isRepeated = attempts.has(requestId);
+      // Whether another attempt runs depends on the outcome of the first, which is not applied yet.
+      if (isRepeated && attempts.get(requestId) !== attempt) break;
       if (transaction !== undefined && !this.isLocked) this.#takeOver(transaction, command);
-      const { requestId } = decoded;
-      const isKnown = ids.has(requestId) || this.#applier.isKnown(entry.index, decoded);
-      if (requestId !== "") ids.add(requestId);
+      const isKnown = isRepeated || this.#applier.isKnown(entry.index, decoded);
+      if (requestId !== "") attempts.set(requestId, attempt);
       const executed =
         isKnown || entry.index !== base + group.length + 1
           ? noEffect(entry, NOT_EXECUTED, command)
@@ -193,7 +196,9 @@ export class Speculation {
   begin(request: BeginRequest): BeginResponse {
     const { requestId } = request;
     const commandIndex = this.#open(request);
-    return { commandIndex, isDuplicate: requestId !== null && this.#applier.wasApplied(requestId) };
+    const isDuplicate =
+      requestId !== null && this.#applier.wasApplied(requestId, this.#clock.wallMs());
+    return { commandIndex, isDuplicate };
   }
 
   /** @returns the last command; undefined if the writer has other work, or other data than the leader had */

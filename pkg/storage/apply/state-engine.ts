@@ -19,8 +19,14 @@ import {
   type FormatInfo,
   StateMachineError,
 } from "../../replication/ports/index.js";
-import { deduplicate, type RetryRules } from "../../state-machine/deduplicate.js";
+import {
+  ARCHIVED,
+  Deduplicator,
+  type RetryRules,
+  settle,
+} from "../../state-machine/deduplicate.js";
 import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
+import { RequestArchive } from "../../state-machine/request-archive.js";
 import { quoted } from "../canonical.js";
 import { DigestSums } from "../integrity/digest-sums.js";
 import {
@@ -42,7 +48,7 @@ import type { Slices } from "./slices.js";
 export interface AppliedRow {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Flat JSON array with three items per command: index, leader timestamp in ms, request id. */
+  /** Flat JSON array with three items per command: index, leader timestamp in ms, key. */
   readonly requests: string;
   /** JSON array with one result per command. */
   readonly results: string;
@@ -80,11 +86,17 @@ export type Outcome =
   | ({ readonly ok: false } & Refusal);
 
 /** The cached outcome of a request, and the log index of its command. */
-export type CachedRequest = Outcome & { readonly index: number };
+export type CachedRequest = Outcome & {
+  readonly index: number;
+  /** Set if only the id remains. Until this time, the outcome is that of a retry. */
+  readonly archivedUntilMs?: number;
+};
 
 type StoredOutcome = Outcome & {
   /** Checksum of the request, to detect a different request under the same id. */
   readonly request?: number;
+  /** The command succeeded, but its result is no longer retained. */
+  readonly applied?: true;
 };
 
 /** An evaluated command that has not modified the store, and so needs no rollback. */
@@ -194,12 +206,17 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   readonly #requests: IdempotencyCache;
   readonly #retries: RetryRules<number, Envelope> = {
     expired: EXPIRED,
+    isRefusal: (firstIndex) => {
+      const first = this.#cachedOutcome(firstIndex);
+      return !first.ok && !first.applied;
+    },
     replay: (firstIndex, index, envelope) => {
       const { request, ...first } = this.#cachedOutcome(firstIndex);
       const isReused = request !== undefined && request !== (requestChecksum(envelope) ?? request);
       return isReused ? "reused" : { index, replayed: true, ...first };
     },
   };
+  readonly #duplicates: Deduplicator<number, Envelope>;
   readonly #digest = new DigestSums();
   #position: Position = NO_POSITION;
   #changesFrom = 0;
@@ -218,6 +235,12 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       idAt: (index) => this.#findApplied(index)?.requestId,
       seed,
     });
+    this.#duplicates = new Deduplicator(this.#requests, this.#retries, new RequestArchive());
+  }
+
+  /** Its owner stores it together with `state`. */
+  get archive(): RequestArchive {
+    return this.#duplicates.archive;
   }
 
   get position(): Position {
@@ -260,7 +283,12 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     };
   }
 
-  load(state: EngineState | undefined, rows: Iterable<AppliedRow>): void {
+  load(
+    state: EngineState | undefined,
+    rows: Iterable<AppliedRow>,
+    archived?: Iterable<Uint8Array>,
+  ): void {
+    this.#duplicates.archive = new RequestArchive(archived);
     this.#pending = new RowBuilder();
     this.#position = state?.position ?? NO_POSITION;
     this.#rules.counts = state?.counts ?? {};
@@ -429,12 +457,13 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   }
 
   #applyCommand({ index }: Entry, { envelope, command }: ParsedEntry): ApplyResult {
-    const known = deduplicate(this.#requests, this.#retries, index, envelope);
-    if (known !== undefined) {
+    const { level = 0 } = this.#rules;
+    const verdict = this.#duplicates.check(index, envelope, level);
+    if (verdict !== undefined && "ok" in verdict) {
       this.#requests.advance(index, 0);
-      return known;
+      return verdict;
     }
-    const { requestId, timestampMs, refusal, data } = envelope;
+    const { requestId, timestampMs, refusal = verdict?.refusal, data } = envelope;
     this.#endStage(data.length);
     const prepared = refusal === undefined ? command.prepare(index) : refusedCommand(refusal);
     const { outcome } = prepared;
@@ -442,10 +471,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
     // Flush the buffer first if it would grow too large: one command's JSON alone can approach
     // JavaScript's maximum string length.
     if (this.#pending.chars + effects.length > ROW_CHARS_MAX) this.flushRow();
-    const { level = 0 } = this.#rules;
+    const key = verdict ? settle(verdict, outcome.ok) : requestId;
     const hasChecksum = outcome.ok && requestId !== "" && isFeatureEnabled("requestSums", level);
     const request = hasChecksum ? requestChecksum(envelope) : undefined;
-    this.#pending.add(envelope, index, storedOutcomeJson(prepared, request), effects);
+    this.#pending.add(index, timestampMs, key, storedOutcomeJson(prepared, request), effects);
     this.#endStage(effects.length);
     if (outcome.ok) prepared.commit(this.#digest);
     this.#endStage(effects.length);
@@ -454,7 +483,7 @@ export class StateEngine<Rules extends StateRules = StateRules> {
       this.#endStage(effects.length);
     }
     this.#requests.advance(index, timestampMs);
-    if (requestId !== "") this.#requests.add(requestId, index);
+    if (key !== "") this.#requests.add(key, index);
     if (outcome.ok) return { index, replayed: false, ok: true, value: outcome.value };
     return { index, replayed: false, ok: false, code: outcome.code, message: outcome.message };
   }
@@ -466,7 +495,10 @@ export class StateEngine<Rules extends StateRules = StateRules> {
   /** Looks a request id up in the idempotency cache, as the next log entry would. */
   findRequest(requestId: string): CachedRequest | undefined {
     const index = this.#requests.find(requestId, this.position.index + 1);
-    return index === undefined ? undefined : { ...this.#cachedOutcome(index), index };
+    if (index !== undefined) return { ...this.#cachedOutcome(index), index };
+    const archivedUntilMs = this.archive.expiryOf(requestId);
+    if (archivedUntilMs === undefined) return undefined;
+    return { ok: false, ...ARCHIVED, index: this.position.index, archivedUntilMs };
   }
 
   #cachedOutcome(index: number): StoredOutcome {
@@ -549,12 +581,17 @@ class RowBuilder {
   #lastIndex = 0;
   chars = 0;
 
-  add(envelope: Envelope, index: number, outcome: string, effects: string | LazyEffects): void {
-    const { requestId, timestampMs } = envelope;
+  add(
+    index: number,
+    timestampMs: number,
+    key: string,
+    outcome: string,
+    effects: string | LazyEffects,
+  ): void {
     if (this.count === 0) this.firstIndex = index;
     this.#lastIndex = index;
     const before = this.count === 0 ? "[" : ",";
-    this.#requests += `${before}${index},${timestampMs},${quoted(requestId)}`;
+    this.#requests += `${before}${index},${timestampMs},${quoted(key)}`;
     this.#results += before + outcome;
     this.#effects += (this.#lazyEffects?.text() ?? "") + before;
     this.#lazyEffects = undefined;

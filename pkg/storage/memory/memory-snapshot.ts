@@ -16,7 +16,11 @@ import { MemoryStore } from "./memory-store.js";
 const FORMAT = "nornic-memory-1";
 
 /** Encodes JSON Lines: a header, one line per record, and a checksum of all preceding lines. */
-export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
+export function encodeSnapshot(
+  store: MemoryStore,
+  state: EngineState,
+  archived: readonly Buffer[] = [],
+): Buffer {
   const { position, counts, horizonMs, changesFrom, level, histories, forks } = state;
   const digest = Buffer.from(state.digest).toString("base64");
   const header: unknown[] = [FORMAT, position, counts, horizonMs, changesFrom, digest];
@@ -29,6 +33,7 @@ export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
   for (const i of store.indexes.values()) lines.push(JSON.stringify(["i", i]));
   for (const t of store.tableRows.all()) lines.push(JSON.stringify(["t", t]));
   for (const row of store.rows) lines.push(JSON.stringify(["a", row]));
+  for (const chunk of archived) lines.push(JSON.stringify(["r", chunk.toString("base64")]));
   const body = `${lines.join("\n")}\n`;
   return Buffer.from(`${body}${JSON.stringify(["end", hash("sha256", body, "hex")])}\n`);
 }
@@ -37,7 +42,11 @@ export function encodeSnapshot(store: MemoryStore, state: EngineState): Buffer {
  * Verifies and reads a snapshot written by `encodeSnapshot`.
  * @throws StateMachineError `SNAPSHOT_INVALID`
  */
-export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: EngineState } {
+export function decodeSnapshot(bytes: Buffer): {
+  store: MemoryStore;
+  state: EngineState;
+  archived: Buffer[];
+} {
   const text = bytes.toString("utf8");
   const end = text.lastIndexOf('["end",');
   const body = text.slice(0, Math.max(end, 0));
@@ -50,13 +59,16 @@ export function decodeSnapshot(bytes: Buffer): { store: MemoryStore; state: Engi
     throw new StateMachineError("SNAPSHOT_INVALID", `the snapshot does not have format ${FORMAT}`);
   }
   const store = new MemoryStore();
+  const archived: Buffer[] = [];
   for (const line of lines.slice(1)) {
     const [kind, record] = JSON.parse(line);
-    addRecord(store, kind, record);
+    if (kind === "r") archived.push(Buffer.from(record, "base64"));
+    else addRecord(store, kind, record);
   }
   const [, position, counts, horizonMs, changesFrom, digest, level, histories, forks] = header;
   return {
     store,
+    archived,
     state: {
       position: toPosition(position.index, position.term),
       counts,

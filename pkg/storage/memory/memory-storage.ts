@@ -135,7 +135,11 @@ export class MemoryStorage extends OfflineWrites implements Storage {
 
   async snapshot(): Promise<SnapshotReader> {
     this.#assertOpen();
-    const bytes = encodeSnapshot(this.#store, this.#engine.state());
+    const bytes = encodeSnapshot(
+      this.#store,
+      this.#engine.state(),
+      this.#engine.archive.toChunks(),
+    );
     return {
       position: this.#engine.position,
       sizeBytes: bytes.length,
@@ -152,10 +156,10 @@ export class MemoryStorage extends OfflineWrites implements Storage {
     this.#assertOpen();
     const parts: Uint8Array[] = [];
     for await (const chunk of chunks) parts.push(chunk);
-    const { store, state } = decodeSnapshot(Buffer.concat(parts));
+    const { store, state, archived } = decodeSnapshot(Buffer.concat(parts));
     const rules = new GraphRules(store, store.tableRows);
     const engine = new StateEngine(rules, store, this.#window);
-    engine.load(state, store.rows);
+    engine.load(state, store.rows, archived);
     this.#snapshot = undefined;
     this.#store = store;
     this.#rules = rules;

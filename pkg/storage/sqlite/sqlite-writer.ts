@@ -16,6 +16,7 @@ import type { Cancel, Timers } from "../../runtime/index.js";
 import { freeCommandGarbage } from "../../runtime/node/command-garbage.js";
 import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
+import type { ChunkTable } from "../../state-machine/request-archive.js";
 import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
 import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
 import { drivenByLogError } from "../apply/offline-writes.js";
@@ -32,6 +33,7 @@ import { changesFloor } from "../graph/queries.js";
 import { isCorruptionError, isSqliteCorruption } from "../integrity/corruption.js";
 import { openInCurrentLayout } from "../migrations/convert-store.js";
 import { areRowsValid, SqliteRows } from "./applied-rows.js";
+import { chunkTable, storedChunks } from "./archived-ids.js";
 import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
 import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
 import { type Connection, closeWithoutCheckpoint } from "./connection.js";
@@ -118,6 +120,7 @@ export class SqliteWriter<Rules extends StateRules> {
   readonly #options: WriterOptions<Rules>;
   readonly #connection: Connection;
   readonly #rows: SqliteRows;
+  readonly #chunks: ChunkTable;
   readonly #retention: HistoryRetention;
   readonly #store: ModelStore<Rules>;
   readonly #engine: StateEngine<Rules>;
@@ -154,6 +157,7 @@ export class SqliteWriter<Rules extends StateRules> {
       const { model, identity } = options;
       prepareSchema(this.#connection, identity, model);
       this.#rows = new SqliteRows(this.#connection, model.layout >= INTEGER_KEY_LAYOUT);
+      this.#chunks = chunkTable(this.#connection);
       this.#retention = new HistoryRetention(
         this.#connection,
         this.#rows,
@@ -342,7 +346,10 @@ export class SqliteWriter<Rules extends StateRules> {
       const state = this.#state();
       this.#store.flush?.();
       writeState(this.#connection, state);
+      const { archive } = this.#engine;
+      if (archive.isChanged) archive.save(this.#chunks);
       this.#commit.run();
+      if (archive.isChanged) archive.onSaved();
     });
     this.#committed = this.applied;
     this.#uncommitted = 0;
@@ -639,6 +646,7 @@ export class SqliteWriter<Rules extends StateRules> {
     this.#engine.load(
       state,
       this.#rows.requestRows(index - this.#options.identity.rememberedRequestsMax),
+      storedChunks(this.#connection),
     );
     this.#committed = this.#engine.position;
     this.#uncommitted = 0;

@@ -1,4 +1,9 @@
-import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
+import {
+  asText,
+  envelopeHead,
+  envelopeTail,
+  parseAttempt,
+} from "../../replication/command-envelope.js";
 import type { ByteCursor } from "./byte-cursor.js";
 import { quote } from "./byte-writer.js";
 import { CodecError } from "./codec-error.js";
@@ -17,6 +22,7 @@ export interface WireCommand {
   /** The command's timestamp, in RFC 3339 format. */
   readonly timestamp: string;
   readonly requestId: string;
+  readonly attempt?: string | undefined;
 }
 
 const TYPE = literal('{"Type":');
@@ -24,6 +30,7 @@ const DATA = literal(',"Data":');
 const NULL = literal("null");
 const TIMESTAMP = literal(',"Timestamp":"');
 const REQUEST_ID = literal(',"RequestID":"');
+const ATTEMPT = literal(',"Attempt":"');
 const BASE64_TEXT = /^[A-Za-z0-9+/]*={0,2}$/;
 const ALPHABET = Buffer.from("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/");
 
@@ -46,7 +53,9 @@ export function encodeCommand(command: WireCommand): Uint8Array {
   }
   const data = command.data === null ? "null" : `"${Buffer.from(command.data).toString("base64")}"`;
   return Buffer.from(
-    envelopeHead(command.type) + data + envelopeTail(time, quote(command.requestId)),
+    envelopeHead(command.type) +
+      data +
+      envelopeTail(time, quote(command.requestId), command.attempt),
   );
 }
 
@@ -71,7 +80,8 @@ function toCommand(value: ExactValue): WireCommand {
     throw new CodecError("WRONG_SHAPE", "Command.Timestamp must be RFC 3339", "Command.Timestamp");
   }
   const requestId = toText(given.get("requestid"), "Command.RequestID");
-  return { type, data: toData(given.get("data")), timestamp, requestId };
+  const attempt = parseAttempt(given.get("attempt"));
+  return { type, data: toData(given.get("data")), timestamp, requestId, attempt };
 }
 
 function toData(value: ExactValue | undefined): Uint8Array | null {
@@ -98,9 +108,18 @@ export function skipCanonicalCommand(cursor: ByteCursor): boolean {
   if (type < 0 || type > 255 || !cursor.literal(DATA)) return false;
   if (!cursor.literal(NULL) && !skipBase64(cursor)) return false;
   if (!skipToRequestId(cursor) || cursor.plainString() < 0) return false;
-  if (cursor.peek() !== 0x7d) return false;
+  if (cursor.peek() !== 0x7d && !skipAttempt(cursor)) return false;
   cursor.at += 1;
   return true;
+}
+
+/** Stops at the closing brace. */
+function skipAttempt(cursor: ByteCursor): boolean {
+  if (!cursor.literal(ATTEMPT)) return false;
+  const start = cursor.at;
+  const close = cursor.plainString();
+  if (close < 0 || cursor.peek() !== 0x7d) return false;
+  return parseAttempt(asText(cursor.bytes.subarray(start, close))) !== undefined;
 }
 
 /** The commands of a batch mostly have the same timestamp, which is then validated once. */

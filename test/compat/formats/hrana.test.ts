@@ -48,7 +48,7 @@ it("pins batons, derived request ids and client flags, which need level 10", () 
   expectFixture("hrana", {
     flags: flags.data,
     baton: encodeBaton(baton),
-    write: ids.ofWrite("/0"),
-    commit: ids.ofCommit(undefined),
+    write: ids.ofWrite("/0").requestId,
+    commit: ids.ofCommit(undefined).requestId,
   });
 });

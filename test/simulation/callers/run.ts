@@ -7,6 +7,7 @@ import { Caller } from "./caller.js";
 import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
 import { checkCaller } from "./invariants.js";
 import { TaskChecker } from "./leader-tasks.js";
+import { Retrier } from "./retrier.js";
 
 /** Calls are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;
@@ -29,10 +30,12 @@ class Run {
   readonly #deployment: Deployment;
   readonly #callers: readonly Caller[];
   readonly #tasks: TaskChecker;
+  readonly #retrier: Retrier | undefined;
   #busyUntilMs = 0;
   #isCalling = true;
 
-  constructor(deployment: Deployment) {
+  constructor(deployment: Deployment, retrier: Retrier | undefined) {
+    this.#retrier = retrier;
     const acknowledged = new Map<Member["group"], string>();
     this.#deployment = deployment;
     this.#callers = deployment.members.map((one) => new Caller(one, deployment, acknowledged));
@@ -62,6 +65,7 @@ class Run {
       deployment.violate("progress", "a call has outlasted its timeout");
     await this.#recover();
     for (const caller of this.#callers) await checkCaller(deployment, caller);
+    await this.#retrier?.check();
   }
 
   async #injectFault(only: string | undefined): Promise<void> {
@@ -98,6 +102,8 @@ class Run {
         void (random.chance(1, 2) ? busiest : random.pick(this.#callers)).call(
           TIMEOUTS_MS[count++ % TIMEOUTS_MS.length],
         );
+      if (this.#retrier && time.monotonicMs() < this.#busyUntilMs && random.chance(1, 3))
+        void this.#retrier.request();
       await this.#deployment.sleep(random.between(1, 25));
     }
   }
@@ -116,12 +122,21 @@ class Run {
   }
 }
 
-/** Runs one seed, and returns the deployment with the findings. */
-export function runSeed(mode: Mode, seed: number, options: RunOptions = {}): Promise<Deployment> {
+/**
+ * Runs one seed, and returns the deployment with the findings.
+ * @param options.retries - adds requests whose attempts are refused, duplicated and delayed
+ */
+export function runSeed(
+  mode: Mode,
+  seed: number,
+  options: RunOptions & { readonly retries?: boolean } = {},
+): Promise<Deployment> {
   const random = seededRandom(`callers-${mode}-${seed}`);
   const layout = withTimings(chooseLayout(mode, random), random);
   const deployment = new Deployment(layout, random, options.trace);
   // Without that, one lost packet costs a connection 5 s, which is a caller's whole timeout.
   deployment.network.resendsSyn = true;
-  return simulate(deployment, () => new Run(deployment).play(options.fault));
+  const retrier = options.retries ? new Retrier(deployment) : undefined;
+  const play = () => new Run(deployment, retrier).play(options.fault);
+  return simulate(deployment, play).finally(retrier?.restore);
 }

@@ -29,8 +29,8 @@ type Commit = CachedRequest & { readonly ok: true };
  */
 export class IdempotentRequest {
   /**
-   * The id under which to commit. The state machine caches refusals too, so after a write conflict
-   * every attempt, on any node, moves on to the same derived id.
+   * The id under which to commit. Below format level 14 a refusal uses its id up, so after a write
+   * conflict every attempt, on any node, moves on to the same derived id.
    */
   key: string;
   /** The log index at which this request took effect earlier; undefined if it has not. */

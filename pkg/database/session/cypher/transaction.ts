@@ -6,6 +6,7 @@ import {
   type Position,
 } from "../../../base/index.js";
 import { STABLE_SHAPE } from "../../../base/stable-shape.js";
+import { GENERATED_PREFIX } from "../../../replication/attempt.js";
 import {
   type ReadLevel,
   type ReadOptions,
@@ -17,7 +18,13 @@ import { CLAIM_MARKER } from "../../../storage/apply/claim-marker.js";
 import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../../storage/graph/packed-operations.js";
 import type { Operation } from "../../../storage/index.js";
-import { type FindRequest, rolesOf, type Service, type UserRequest } from "../../service/index.js";
+import {
+  type FindRequest,
+  refusingArchived,
+  rolesOf,
+  type Service,
+  type UserRequest,
+} from "../../service/index.js";
 import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
 import {
   type CachedResult,
@@ -205,7 +212,10 @@ export class OpenTransaction implements QueryTransaction {
     this.#startedMs = clock.wallMs();
     // The idempotency cache must not answer a user who may not query.
     if (options.requestId !== undefined && this.#denial === undefined)
-      this.#request = new IdempotentRequest(options.requestId, findRequest);
+      this.#request = new IdempotentRequest(
+        options.requestId,
+        refusingArchived(findRequest, clock),
+      );
     this.#lifetime = new TransactionLifetime(deps, options, (why) => this.#stop(why));
     this.#transaction = this.#lifetime.session.begin();
     if (!own.isStatement) this.#lifetime.idle(false);
@@ -546,7 +556,7 @@ export class OpenTransaction implements QueryTransaction {
     const { timeoutMs, term } = this.#own.options;
     const writeNote: WriteNote = async (text, requestId) =>
       (await write([{ op: "note", text }, CLAIM_MARKER], { requestId, timeoutMs, term })).result;
-    const endKey = `end-${Buffer.from(random.bytes(16)).toString("base64url")}`;
+    const endKey = `${GENERATED_PREFIX}${Buffer.from(random.bytes(16)).toString("base64url")}`;
     try {
       await request.claim(this.#statements[0]?.fingerprint ?? 0, endKey, writeNote);
       await run();

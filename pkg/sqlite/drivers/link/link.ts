@@ -1,4 +1,5 @@
 import { type Deferred, deferred } from "../../../base/index.js";
+import { GENERATED_PREFIX } from "../../../replication/attempt.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Cancel, Timers } from "../../../runtime/index.js";
 import { type Response, toFailure, unwrap } from "../../remote/protocol.js";
@@ -124,7 +125,8 @@ export class DriverLink {
     const [id, sql, params, options] = args as Parameters<DriverCalls["execute"]>;
     const handle = this.#handles.get(id);
     this.#requests += 1;
-    const request = { id: `${this.#deps.clientId}${this.#requests}`, isRepeated: false };
+    const requestId = `${GENERATED_PREFIX}${this.#deps.clientId}${this.#requests}`;
+    const request = { id: requestId, isRepeated: false };
     try {
       for (;;) {
         const connection = await this.#connection();

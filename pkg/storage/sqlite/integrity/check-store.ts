@@ -10,6 +10,7 @@ import {
 } from "../../integrity/check-records.js";
 import type { Pause } from "../../integrity/inspect-content.js";
 import { checkedRows } from "../applied-rows.js";
+import { storedChunks } from "../archived-ids.js";
 import type { Connection } from "../connection.js";
 import type { SqliteModel } from "../model.js";
 import { idempotencyWindow, readState } from "../schema.js";
@@ -56,6 +57,7 @@ async function checkRows(
   const stored = { floor: floor ?? Number.POSITIVE_INFINITY, lastRow: state?.lastRow };
   try {
     for (const _ of checkedRows(connection, stored)) await pause();
+    for (const _ of storedChunks(connection)) await pause();
   } catch (error) {
     recordCorruption(error, found);
   }

@@ -1,0 +1,69 @@
+import { expect, it, onTestFinished, vi } from "vitest";
+import type { ReplicationError } from "../../../pkg/replication/index.js";
+import { MODES } from "../../../pkg/replication/replicator.js";
+import { Deduplicator } from "../../../pkg/state-machine/deduplicate.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { startRaft, startStandalone } from "../failover/deployments.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { runSeed } from "./run.js";
+
+const FIRST = Number(process.env.SIM_SEED ?? 1);
+const BUYERS = 50;
+
+it.each(MODES)("CL-8 %s: duplicated and delayed attempts apply a request once", async (mode) => {
+  for (let seed = FIRST; seed < FIRST + runsOf(8); seed += 1)
+    expect((await runSeed(mode, seed, { retries: true })).violations, `seed ${seed}`).toEqual([]);
+});
+
+it("the retries expose a refusal that is not stored", async () => {
+  const { check } = Deduplicator.prototype;
+  const spy = vi.spyOn(Deduplicator.prototype, "check");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(function (this: unknown, ...args) {
+    const verdict = check.apply(this, args);
+    return verdict && "refusedKey" in verdict ? { ...verdict, refusedKey: "" } : verdict;
+  });
+  const { violations } = await runSeed("raft", 1, { retries: true, fault: "stalls" });
+  expect(JSON.stringify(violations)).toContain("is refused with NOT_FOUND, but applied");
+});
+
+/** Each buyer reads the item, and retries its conditional write until it succeeds. */
+async function contend(nodes: ConfiguredNodes, host: string, id: string, hasIds: boolean) {
+  const { replicator, storage } = nodes.node(host);
+  const read = async () => (await storage.getNode(id, await replicator.read("LEADER")))!;
+  const created = encodeOperations([{ op: "put_node", id, properties: { n: BUYERS } }]);
+  const { index } = await nodes.run(replicator.apply(created));
+  const startMs = nodes.time.monotonicMs();
+  let attempts = 0;
+  const buy = async (requestId: string | undefined): Promise<void> => {
+    const { version } = await read();
+    attempts += 1;
+    const sale = encodeOperations([
+      { op: "increment_node", id, property: "n", by: -1, if: { version } },
+    ]);
+    await replicator.apply(sale, { requestId }).catch((error: ReplicationError) => {
+      if (error.code !== "VERSION_MISMATCH") throw error;
+      return buy(requestId);
+    });
+  };
+  const ids = Array.from({ length: BUYERS }, (_, at) => (hasIds ? `buyer-${at}` : undefined));
+  await nodes.run(Promise.all(ids.map(buy)));
+  const elapsedMs = nodes.time.monotonicMs() - startMs;
+  const { version, properties } = await nodes.run(read());
+  expect(properties.n).toBe(0);
+  return { attempts, entries: version - index, elapsedMs };
+}
+
+it.each([
+  ["a standalone node", startStandalone, "a"],
+  ["a Raft follower", startRaft, "b"],
+])("CL-8 fifty contenders through %s write one entry for each attempt", async (_, start, host) => {
+  const nodes = await start();
+  const control = await contend(nodes, host, "control", false);
+  const { attempts, entries, elapsedMs } = await contend(nodes, host, "item", true);
+  expect(attempts).toBeGreaterThan(10 * BUYERS);
+  expect(entries).toBe(attempts);
+  expect(entries).toBeLessThanOrEqual(1.5 * control.entries);
+  expect(elapsedMs).toBeLessThanOrEqual(1.5 * control.elapsedMs);
+});
