@@ -20,7 +20,8 @@ export function transferDeps({ service, queries, localSql }: EmbeddedDeps) {
     throw new TransferError("USAGE", "this graph has no SQL engine", "open it with openGraph");
   };
   const database: Database = {
-    write: (operations) => service.write(operations, { timeoutMs: 60_000 }).then(() => {}, rethrow),
+    write: (operations) =>
+      service.write(operations, { timeoutMs: 60_000, omitsResults: true }).then(() => {}, rethrow),
     async *read({ text, parameters = {} }, { level, signal }) {
       const options = { level, signal, readOnly: true };
       const result = await queries.run(text, parameters, EXACT, options).catch(rethrow);

@@ -23,7 +23,11 @@ import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
 import { isFeatureEnabled, LEVEL_FLOOR } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import { CommandSizeError } from "../../storage/graph/command-size-error.js";
-import { encodePackedOperations, encodeValidated } from "../../storage/graph/commands.js";
+import {
+  encodePackedOperations,
+  encodeValidated,
+  type Form,
+} from "../../storage/graph/commands.js";
 import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
 import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
 import { readAtBookmark } from "../../storage/graph/queries.js";
@@ -114,9 +118,9 @@ class NodeService extends NodeAdminService implements Service {
     this.#users = users;
     this.#calls = new CallQueue(timers);
     this.#largeCommands = new BudgetQueue(byteBudget(this.limits.largeCommandsBytesMax), timers);
-    this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
+    this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
     this.#adminActions = hasConflicts(storage)
       ? conflictActions(storage, replicator, () => this.#passBarrier())
       : {};
@@ -294,7 +298,7 @@ class NodeService extends NodeAdminService implements Service {
     const isSimple =
       this.#floor.isOpen && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
-      ? withId(encodeValidated(valid, formOf(options), options.isReadable), requestId)
+      ? withId(encodeValidated(valid, this.#formOf(options), options.isReadable), requestId)
       : this.#prepare(valid, requestId, options);
     const receipt = await (options.isOrdered && !options.signal?.aborted
       ? this.#calls.send(prepared, options, (command, hold) =>
@@ -318,12 +322,18 @@ class NodeService extends NodeAdminService implements Service {
     const isSeveral = valid.length > 1;
     const storedBytes =
       this.memory && isSeveral ? await checkChangeMemory(valid, storage, timers, this.memory) : 0;
-    const command = encode(valid, requestId, options);
+    const command = encode(valid, this.#formOf(options), requestId, options);
     const changes =
       this.#budgetsHistory && (isSeveral || valid.some(detaches))
         ? await countChanges(valid, storage, timers)
         : undefined;
     return storedBytes > 0 || changes ? { ...command, storedBytes, changes } : command;
+  }
+
+  /** A region must tell a query's preconditions from a client's, also without a request id. */
+  #formOf({ requestId, isQuery }: WriteOptions): Form {
+    if (isQuery && (requestId !== undefined || hasConflicts(this.#deps.storage))) return "query";
+    return requestId === undefined ? "plain" : "canonical";
   }
 
   #submit(
@@ -512,11 +522,11 @@ function hasConflicts(storage: ServiceStorage): storage is ServiceStorage & Conf
 
 function encode(
   valid: readonly Operation[],
+  form: Form,
   requestId: Command["requestId"],
   options: WriteOptions,
 ): GraphCommand {
-  const form = formOf(options);
-  const toBatch = () => (form === "plain" ? encodeCreations(valid) : undefined);
+  const toBatch = () => (requestId === undefined ? encodeCreations(valid) : undefined);
   const batch = options.omitsResults && toBatch();
   if (batch) return batch;
   try {
@@ -531,11 +541,6 @@ function encode(
     if (compact) return compact;
     throw error;
   }
-}
-
-function formOf({ requestId, isQuery }: WriteOptions): "plain" | "query" | "canonical" {
-  if (requestId === undefined) return "plain";
-  return isQuery ? "query" : "canonical";
 }
 
 function withId({ type, data }: Command, requestId: Command["requestId"]): Command {

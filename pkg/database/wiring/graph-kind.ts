@@ -16,6 +16,11 @@ const PROTECTIONS: readonly LevelProtection[] = [
     level: 14,
     text: "kept types: a value that HTTP writes back can lose its type, unless the request names the version that it read",
   },
+  {
+    level: 14,
+    modes: ["multi_region"],
+    text: "tested preconditions: conditional writes of two active regions can both succeed without a listed conflict",
+  },
 ];
 
 export const GRAPH_KIND = {

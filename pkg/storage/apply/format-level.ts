@@ -79,6 +79,8 @@ export const FEATURE_LEVELS = {
   keptTypes: 14,
   /** A conflict's resolution with the value null removes the property. */
   nullResolutions: 14,
+  /** Regions list a conflict if two of them change an entity under preconditions. */
+  preconditionClaims: 14,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

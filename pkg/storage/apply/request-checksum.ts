@@ -20,6 +20,7 @@ const READABLE_BYTES = [...Buffer.from(READABLE_SUFFIX)];
 const endsWith = (data: Buffer, suffix: readonly number[]): boolean =>
   suffix.every((byte, at) => data[data.length - suffix.length + at] === byte);
 
+export const isQueryCommand = (data: Buffer): boolean => endsWith(data, NON_REPEATABLE_BYTES);
 export const isReadableCommand = (data: Buffer): boolean => endsWith(data, READABLE_BYTES);
 
 /**
@@ -31,7 +32,7 @@ export function requestChecksum({
   type,
   data,
 }: Pick<Envelope, "type" | "data">): number | undefined {
-  if (type !== CommandType.batchWrite || endsWith(data, NON_REPEATABLE_BYTES)) return undefined;
+  if (type !== CommandType.batchWrite || isQueryCommand(data)) return undefined;
   const packed = splitPacked(data);
   if (packed !== undefined) return packed.checksum;
   if (!isReadableCommand(data)) return crc32(data);

@@ -14,6 +14,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
 import {
+  isQueryCommand,
   isReadableCommand,
   NON_REPEATABLE_SUFFIX,
   READABLE_SUFFIX,
@@ -43,6 +44,8 @@ export interface DecodedCommand {
   readonly omitsResults?: boolean | undefined;
   /** @internal A value that equals the readable form of the stored one keeps its type. */
   readonly keepsTypes?: boolean | undefined;
+  /** @internal The operations are a query's write set. Every such command of a region is marked. */
+  readonly isQuery?: boolean | undefined;
   readonly refusal?: Refusal | undefined;
 }
 
@@ -60,7 +63,7 @@ const FORMS = {
     `{"ops":${JSON.stringify(ops)}${NON_REPEATABLE_SUFFIX}`,
 } as const;
 
-type Form = keyof typeof FORMS;
+export type Form = keyof typeof FORMS;
 
 /**
  * Encodes operations that passed `validateOperations`, without checking their values again.
@@ -160,7 +163,8 @@ export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   try {
     const { operations, expect, omitsResults } = decodeData(envelope.type, envelope.data, level);
     const keepsTypes = isFeatureEnabled("keptTypes", level) && isReadableCommand(envelope.data);
-    return { requestId, timestampMs, operations, expect, omitsResults, keepsTypes };
+    const isQuery = isQueryCommand(envelope.data);
+    return { requestId, timestampMs, operations, expect, omitsResults, keepsTypes, isQuery };
   } catch (error) {
     if (!(error instanceof ReplicationError)) throw error;
     const { code, message } = error;

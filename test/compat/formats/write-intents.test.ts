@@ -67,3 +67,28 @@ it("format level 9 pins claims, their conflicts and their resolution", () => {
   for (const region of regions) region.connection.close();
   expectFixture("region-claims", cases);
 });
+
+it("format level 14 pins the claims of preconditions", () => {
+  const regions = openRegions(2, "manual");
+  const [eu, us] = regions as [Region, Region];
+  eu.execute({ operations: ["a", "b", "c"].map((id) => ({ op: "put_node", id })) });
+  exchange(regions, true);
+  for (const region of regions) {
+    const version = region.read((source) => source.node("a")?.version);
+    region.execute({
+      operations: [
+        { op: "increment_node", id: "a", property: "n", by: -1, if: { version } },
+        { op: "check", node: "b", direction: "out", count: 0, version: 0 },
+        { op: "put_edge", id: region.name, from: "b", to: "a", type: "R" },
+        { op: "delete_node", id: "c", if: { exists: true } },
+        { op: "put_node", id: "d", if: { exists: false } },
+      ],
+    });
+  }
+  eu.pull(us);
+  const cases: Cases = { conflicts: JSON.stringify(eu.conflicts()) };
+  for (const conflict of eu.conflicts()) eu.resolve(conflict, "us");
+  cases.changes = eu.changesAfter(1).join();
+  for (const region of regions) region.connection.close();
+  expectFixture("region-precondition-claims", cases);
+});

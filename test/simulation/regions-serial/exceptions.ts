@@ -60,7 +60,7 @@ export const EXCEPTIONS = {
       ? effectsOf(one, history)
       : [],
   // The increment operation, unlike Cypher, refuses a float.
-  precondition: (one, other, { executed }) =>
+  validation: (one, other, { executed }) =>
     "operations" in one &&
     executed.some(({ statement }) => /\$float|\.5/.test(JSON.stringify(statement)))
       ? common(one.increments, writesOf(other))

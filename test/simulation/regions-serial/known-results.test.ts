@@ -10,7 +10,7 @@ import { SETUP } from "./statements.js";
 
 const A = "MATCH (a) WHERE elementId(a) = 'a'";
 const AB = `${A} MATCH (b) WHERE elementId(b) = 'b'`;
-type Write = string | Operation;
+type Write = string | Operation | ((region: Region) => readonly Operation[]);
 
 /** Two regions with the path a -r-> b -s-> c. The clock of `us` is ahead. */
 function open(strategy: StrategyName = "last_write_wins") {
@@ -25,7 +25,11 @@ function open(strategy: StrategyName = "last_write_wins") {
     region.wallMs = Math.max(eu.wallMs, us.wallMs) + 10;
     for (const one of writes)
       expect(
-        region.execute(typeof one === "string" ? { cypher: one } : { operations: [one] }),
+        region.execute(
+          typeof one === "string"
+            ? { cypher: one }
+            : { operations: typeof one === "function" ? one(region) : [one] },
+        ),
       ).not.toEqual([]);
   };
   /** Writes during a partition, and heals it. */
@@ -160,6 +164,84 @@ it("MR-68 format level 8 neither makes nor accepts claims", () => {
     validateOperations([{ op, id: "a", intent }], 8);
   expect(validate("delete_node", {})).toThrow("is not a field of delete_node");
   expect(validate("touch_node", { tested: [] })).toThrow("is not a valid write intent");
+});
+
+/** One command, whose first operation requires the version that its region has. */
+const ifUnchanged =
+  (first: Operation & { id: string }, ...others: Operation[]): Write =>
+  (region) => {
+    const { id, op } = first;
+    const found = region.read((source) => source[op.endsWith("_node") ? "node" : "edge"](id));
+    return [{ ...first, if: { version: found.version } }, ...others];
+  };
+const TAKE = { op: "increment_node", id: "a", property: "x", by: -1 } as const;
+const TOUCH = { op: "touch_node", id: "a" } as const;
+const patch = (properties: object) => ({ op: "patch_node", id: "a", properties }) as const;
+const checked =
+  (check: object, write: (name: string) => Operation): Write =>
+  ({ name }) => [{ op: "check", version: 1_000, ...check }, write(name)];
+const BOOK = checked({ node: "c", direction: "out", count: 0 }, (id) => {
+  return { op: "put_edge", id, from: "c", to: "a", type: "BOOKED" };
+});
+
+describe.each(STRATEGIES)("MR-77 %s", (strategy) => {
+  it.each<[string, Write, Write?]>([
+    ["n:a/consumed:property:x", ifUnchanged(TAKE)],
+    ["n:a/consumed:property:x", ifUnchanged(TAKE), SELL],
+    ["n:a/consumed:property:x", ifUnchanged(TAKE), patch({ x: 0 })],
+    ["n:a/consumed:property:x", ifUnchanged(patch({}), TAKE)],
+    ["e:r/consumed:property:x", ifUnchanged({ ...TAKE, op: "increment_edge", id: "r" })],
+    [
+      "n:a/consumed:property:x",
+      checked({ label: "On", property: "x", value: 1, count: 3 }, () => TAKE),
+    ],
+    ["n:a/consumed:label:On", ifUnchanged({ op: "patch_node", id: "a", labels: [] })],
+    ["n:a/property:x", ifUnchanged(patch({ x: 0 }))],
+    ["n:a/consumed:version", ifUnchanged(TOUCH)],
+    ["n:a/consumed:version", ifUnchanged(TAKE), ifUnchanged(patch({ y: 0 }))],
+    ["n:d/consumed:version", { op: "put_node", id: "d", if: { exists: false } }],
+    ["n:d/consumed:version", { op: "put_node", id: "d", if: { version: 0 } }],
+    ["n:c/consumed:edges", BOOK],
+    ["n:a/consumed", ifUnchanged({ op: "delete_node", id: "a", detach: true })],
+    ["e:r/consumed", { op: "delete_edge", id: "r", if: { exists: true } }],
+    ["n:a/life", ifUnchanged(TAKE), ifUnchanged({ op: "delete_node", id: "a", detach: true })],
+  ])("%s is the only conflict, until it is resolved (%#)", (id, inEu, inUs = inEu) => {
+    const { eu, race } = open(strategy);
+    const { open: conflicts } = race([inEu], [inUs]);
+    expect(conflicts.map(({ key, field }) => `${key}/${field}`)).toEqual([id]);
+    eu.collect();
+    expect(race().open).toEqual(conflicts);
+    eu.resolve(conflicts[0] as Conflict, "eu");
+    expect(race().open).toEqual([]);
+  });
+});
+
+it.each<[Write, Write?]>([
+  [TAKE],
+  [{ ...TAKE, if: { exists: true } }],
+  [ifUnchanged(TAKE), TAKE],
+  [ifUnchanged(TAKE), `${A} SET a.x = a.x + 5, a.y = 7`],
+  [ifUnchanged(patch({ x: 1 }))],
+  [ifUnchanged(patch({ x: 0 })), patch({ y: 0 })],
+  [BOOK, `${C} SET c.x = 2`],
+])("MR-77 writes that have a serial order do not conflict (%#)", (inEu, inUs = inEu) => {
+  expect(open("manual").race([inEu], [inUs]).fields).toEqual([]);
+});
+
+it("MR-77 preconditions in turn do not conflict, and an update does not end their conflict", () => {
+  const { race } = open();
+  race([ifUnchanged(TOUCH)]);
+  expect(race([], [ifUnchanged(TOUCH)]).fields).toEqual([]);
+  race([ifUnchanged(TOUCH)], [ifUnchanged(TOUCH)]);
+  expect(race([patch({ y: 5 })]).fields).toEqual(["consumed:version"]);
+});
+
+it("MR-77 format level 13 neither makes nor accepts such claims", () => {
+  const { eu, us, race } = open();
+  for (const region of [eu, us]) region.store.rules.level = 13;
+  expect(race([ifUnchanged(TAKE)], [ifUnchanged(TAKE)]).fields).toEqual([]);
+  eu.store.rules.level = 14;
+  expect(() => race([ifUnchanged(TOUCH)])).toThrow("INVALID");
 });
 
 it("MR-6 a sum is a float if any region added a float", () => {

@@ -16,7 +16,8 @@ import {
   toPosition,
 } from "../../../pkg/storage/apply/state-engine.js";
 import { ReadCache } from "../../../pkg/storage/cache/read-cache.js";
-import { encodeOperations, LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
+import { encodeValidated } from "../../../pkg/storage/graph/commands.js";
+import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
 import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
 import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
 import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
@@ -72,8 +73,9 @@ export class Replica<Rules extends StateRules = StateRules> {
   execute(request: Request, bug: PlantedBug = {}): readonly Operation[] {
     const operations = "cypher" in request ? this.#plan(request, bug) : request.operations;
     const commands = ("cypher" in request && bug.commands?.(operations)) || [operations];
+    const form = "cypher" in request ? "query" : "plain";
     return commands.flatMap((one) =>
-      one.length > 0 && this.apply(encodeOperations(one)).ok ? one : [],
+      one.length > 0 && this.apply(encodeValidated(one, form)).ok ? one : [],
     );
   }
 

@@ -4,10 +4,11 @@ import type { WriteSet } from "../../graph/write-set.js";
 import type { IntentWrite } from "../merge/change.js";
 import { LABEL_CLAIM, PROPERTY_CLAIM } from "../merge/claims.js";
 import { isEdgeKey } from "../merge/entity.js";
-import { CLAIM } from "../merge/intents.js";
+import { CLAIM, EDGES_CLAIM, VERSION_CLAIM } from "../merge/intents.js";
 import { vectorPairs } from "../merge/version-vector.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import type { Session } from "./materialize.js";
+import type { TestedKeys } from "./preconditions.js";
 
 /** A larger command does not name its other writes, which every deletion would have to repeat. */
 const NAMED_WRITES_MAX = 16;
@@ -18,6 +19,7 @@ export function withClaims(
   operations: readonly Operation[],
   writeSet: WriteSet,
   session: Session,
+  { entities, edgesOf }: TestedKeys,
 ): EntityWrite[] {
   const tested = new Map<string, readonly string[]>();
   const joint: string[] = [];
@@ -27,16 +29,36 @@ export function withClaims(
     if (operation.intent?.tested) tested.set(key, operation.intent.tested);
     if (operation.intent?.joint && deletedEnd(key, writeSet) === undefined) joint.push(key);
   }
-  if (tested.size === 0 && writes.every(({ existence }) => existence)) return writes;
-  const claimDeleted = deletionClaims(writes, joint, writeSet);
-  return writes.map((write) => {
-    const claims = write.existence
-      ? (tested.get(write.key) ?? []).flatMap((one) => fieldClaims(one, write, writeSet, session))
-      : claimDeleted(write.key);
+  const isTested = tested.size + entities.size + edgesOf.size > 0;
+  if (!isTested && writes.every(({ existence }) => existence)) return writes;
+  const claimDeleted = deletionClaims(writes, joint, writeSet, entities);
+  const claimWritten = (write: EntityWrite): readonly IntentWrite[] => {
+    const { key } = write;
+    const fields = entities.has(key) ? fieldsOf(write) : (tested.get(key) ?? []);
+    const claims = fields.flatMap((one) => fieldClaims(one, write, writeSet, session));
+    if (entities.has(key)) claims.push([VERSION_CLAIM, true, true]);
+    if (edgesOf.has(key)) claims.push([EDGES_CLAIM, true, true]);
+    return claims;
+  };
+  const unwritten = new Set(edgesOf);
+  for (const { key } of writes) unwritten.delete(key);
+  const onlyClaimed = [...unwritten]
+    .filter((key) => writeSet.node(key.slice(2)) !== undefined)
+    .map((key): EntityWrite => ({ key, existence: true, keepsExistence: true }));
+  return [...writes, ...onlyClaimed].map((write) => {
+    const claims = write.existence ? claimWritten(write) : claimDeleted(write.key);
     return claims.length === 0
       ? write
       : { ...write, intents: [...(write.intents ?? []), ...claims] };
   });
+}
+
+/** An assigned property needs no claim, because its version is guarded. */
+function fieldsOf({ increments, labels }: EntityWrite): readonly string[] {
+  return [
+    ...[...(increments?.keys() ?? [])].map((name) => `property:${name}`),
+    ...[...(labels?.keys() ?? [])].map((name) => `label:${name}`),
+  ];
 }
 
 /** Guarded claims always conflict with each other. The others do only if their values differ. */
@@ -44,9 +66,10 @@ function deletionClaims(
   writes: readonly EntityWrite[],
   joint: readonly string[],
   writeSet: WriteSet,
+  tested: ReadonlySet<string>,
 ): (key: string) => readonly IntentWrite[] {
   const wrote = writes.filter(({ existence }) => existence).map(({ key }) => key);
-  if (wrote.length === 0) {
+  if (wrote.length === 0 && tested.size === 0) {
     const keys = new Set(joint.length > 1 ? joint : []);
     const set = contentHash(joint.toSorted().join("\0"));
     return (key) => (keys.has(key) ? [[CLAIM, { set }]] : []);

@@ -59,6 +59,7 @@ import { toCommandWrites } from "./command-writes.js";
 import type { GcRange } from "./entity-write-set.js";
 import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
+import { NOTHING_TESTED, testedKeys } from "./preconditions.js";
 import { runRegionOperation } from "./region-operations.js";
 import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
 import { mergedUser, unpublishedUsers, userWrites } from "./user-replication.js";
@@ -268,11 +269,14 @@ export class RegionalRules implements StateRules {
       this.#store.dropChanges(origin, Number.MAX_SAFE_INTEGER);
   }
 
-  #writesOf({ operations }: DecodedCommand, writeSet: WriteSet, session: Session): EntityWrite[] {
+  #writesOf(command: DecodedCommand, writeSet: WriteSet, session: Session): EntityWrite[] {
+    const { operations } = command;
     if (isFeatureEnabled("writeIntents", this.level)) {
       const whole = toCommandWrites(operations, writeSet, session);
-      const hasClaims = isFeatureEnabled("consumption", this.level);
-      return hasClaims ? withClaims(whole, operations, writeSet, session) : whole;
+      if (!isFeatureEnabled("consumption", this.level)) return whole;
+      const isTesting = isFeatureEnabled("preconditionClaims", this.level);
+      const tested = isTesting ? testedKeys(command, writeSet) : NOTHING_TESTED;
+      return withClaims(whole, operations, writeSet, session, tested);
     }
     const writes = toEntityWrites(writeSet, session);
     return isFeatureEnabled("guardedWrites", this.level) ? markGuarded(writes, operations) : writes;

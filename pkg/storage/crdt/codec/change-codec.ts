@@ -9,7 +9,7 @@ import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
 import type { Change, EntityChange, IntentWrite, PropertyWrite } from "../merge/change.js";
 import { isEdgeKey, isUserKey } from "../merge/entity.js";
 import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
-import { Intent, isClaim } from "../merge/intents.js";
+import { Intent, isClaim, isPreconditionClaim } from "../merge/intents.js";
 import type { CounterRun } from "../merge/register.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 
@@ -181,8 +181,8 @@ function toNames(data: unknown, field: string): ReadonlySet<string> | undefined 
 
 function toIntent(data: unknown, level: number): IntentWrite {
   const [name, , isGuarded = false] = toList(data, "intents[]");
-  const isKnown =
-    INTENTS.includes(name) || (isClaim(name) && isFeatureEnabled("consumption", level));
+  const feature = isPreconditionClaim(name) ? "preconditionClaims" : "consumption";
+  const isKnown = INTENTS.includes(name) || (isClaim(name) && isFeatureEnabled(feature, level));
   check(isKnown && typeof isGuarded === "boolean", "intents[]");
   return data as IntentWrite;
 }

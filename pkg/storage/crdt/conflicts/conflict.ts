@@ -2,7 +2,12 @@ import type { JsonValue, RegionId } from "../../../base/index.js";
 import { claimOf, contestsOf } from "../merge/claims.js";
 import { type Entity, existenceOf, isDetached, isUserKey } from "../merge/entity.js";
 import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
-import { Intent, isUndirected, withImpliedRemovals } from "../merge/intents.js";
+import {
+  Intent,
+  isPreconditionClaim,
+  isUndirected,
+  withImpliedRemovals,
+} from "../merge/intents.js";
 import {
   baseOf,
   type CounterRun,
@@ -14,7 +19,7 @@ import {
   type Register,
   type Version,
 } from "../merge/register.js";
-import type { Dot } from "../merge/version-vector.js";
+import { type Dot, isSameDot } from "../merge/version-vector.js";
 import type { ConflictResolver } from "./conflict-resolver.js";
 
 export interface ConflictVersion {
@@ -101,7 +106,18 @@ export function conflictsOf(
     const increment = incrementConflict(entity.key, field, register, conflictResolver);
     if (increment !== undefined) found.push(increment);
   }
-  return found;
+  return found.length < 2 ? found : found.filter((one) => !isImplied(one, found));
+}
+
+/** MR-77: preconditions are listed only if no field shows that the same writes conflict. */
+function isImplied(conflict: Conflict, all: readonly Conflict[]): boolean {
+  const isOfPreconditions = ({ field }: Conflict): boolean => isPreconditionClaim(claimOf(field));
+  const sidesOf = ({ winner, losers }: Conflict) => [winner, ...losers];
+  const hasSameWrites = (other: Conflict): boolean =>
+    sidesOf(conflict).every((side) => sidesOf(other).some((one) => isSameDot(one, side)));
+  return (
+    isOfPreconditions(conflict) && all.some((one) => !isOfPreconditions(one) && hasSameWrites(one))
+  );
 }
 
 /** Both sides have taken effect, so the strategy decides only which is shown first. */

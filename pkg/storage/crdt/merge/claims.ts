@@ -2,7 +2,7 @@
 
 import type { JsonObject } from "../../../base/index.js";
 import type { Entity } from "./entity.js";
-import { CLAIM, isClaim } from "./intents.js";
+import { CLAIM, isClaim, isPreconditionClaim } from "./intents.js";
 import { byOrigin, isConflicted, type Register, type Version } from "./register.js";
 import { isSameDot } from "./version-vector.js";
 
@@ -39,6 +39,8 @@ export function contestsOf(entity: Entity): readonly Contest[] {
 }
 
 function contestants(entity: Entity, name: string, register: Register): readonly Version[] {
+  // Any write without a precondition could have followed this one on a single node.
+  if (isPreconditionClaim(name)) return register.versions.filter(({ guarded }) => guarded);
   if (isConflicted(register)) return register.versions;
   const claim = register.versions.find(({ guarded }) => guarded);
   if (claim === undefined) return [];

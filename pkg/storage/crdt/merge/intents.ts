@@ -19,9 +19,16 @@ export const Intent = {
  * depended on it and removed or changed it. A version without a value ends the claims that it saw.
  */
 export const CLAIM = "c";
+/** From format level 14: the write changed the entity under a precondition. */
+export const VERSION_CLAIM = "c:version";
+/** From format level 14: the write changed the node's edges under a `check` of them. */
+export const EDGES_CLAIM = "c:edges";
+
+export const isPreconditionClaim = (name: unknown): boolean =>
+  name === VERSION_CLAIM || name === EDGES_CLAIM;
 
 export function isClaim(name: unknown): name is string {
-  return typeof name === "string" && /^c($|:property:|:label:)/.test(name);
+  return typeof name === "string" && /^c($|:property:|:label:|:version$|:edges$)/.test(name);
 }
 
 type Registers = ReadonlyMap<string, Register>;

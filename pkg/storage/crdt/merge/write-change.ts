@@ -108,7 +108,8 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
 
 /**
  * A write ends the claims on what it overwrites. An update of a living entity does not end a conflict
- * between two claims of the entity, whose other writes remain to be corrected.
+ * between two claims of the entity, whose other writes remain to be corrected. It ends preconditions
+ * that another conflict stands for, or they would be listed once that has ended.
  */
 function endingClaims(write: EntityWrite, entity: Entity, context: WriteContext): EntityWrite {
   if (entity.intents === undefined) return write;
@@ -120,7 +121,12 @@ function endingClaims(write: EntityWrite, entity: Entity, context: WriteContext)
       !write.keepsExistence && (isFresh(write, entity, context) || !isConflicted(register));
     if (name.startsWith(PROPERTY_CLAIM))
       isEnded = write.properties?.has(name.slice(PROPERTY_CLAIM.length)) === true;
-    else if (name !== CLAIM) isEnded = write.labels?.has(name.slice(LABEL_CLAIM.length)) === true;
+    else if (name.startsWith(LABEL_CLAIM))
+      isEnded = write.labels?.has(name.slice(LABEL_CLAIM.length)) === true;
+    else if (name !== CLAIM)
+      isEnded =
+        register.versions.length > 1 &&
+        !context.conflictsOf(entity).some(({ field }) => claimOf(field) === name);
     if (isEnded && (name.startsWith(PROPERTY_CLAIM) || isContested(entity, name)))
       intents = [...(intents ?? []), [name]];
   }
