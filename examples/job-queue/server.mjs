@@ -47,5 +47,13 @@ server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => node.close());
 
 // Prints the state, then every command. The stream ends when the node closes.
-for await (const event of node.watch({ read: summarize })) console.log(JSON.stringify(event));
+for (let after; ; ) {
+  try {
+    for await (after of node.watch({ after, read: summarize })) console.log(JSON.stringify(after));
+    break;
+  } catch (error) {
+    if (error.code !== "LAGGING") throw error;
+    console.error(error.message);
+  }
+}
 server.close();

@@ -70,7 +70,8 @@ export interface ApplicationNode<State, Command, Result>
   readonly version: number;
   /**
    * Streams the commands that this node applies, with their results. Pass the last event as `after`
-   * to resume, on any node. The stream ends when `signal` aborts or the node closes.
+   * to resume, on any node. The stream ends when `signal` aborts or the node closes, and throws
+   * `LAGGING` if the node is cut off.
    */
   watch<View = undefined>(
     options?: WatchOptions<Readonly<State>, View>,
@@ -136,7 +137,7 @@ export class StateMachineNode<State extends object, Command, Result>
     this.#logger = deps.logger;
     this.#time = deps;
     this.#queue = new CallQueue(deps.timers, machine.definition.validate && notValidated);
-    this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger);
+    this.#watchers = new Watchers(deps.replicator, machine.feed, deps.logger, deps.timers);
     this.#firstVersion = firstVersion;
     this.#rollout = new RolloutGuard(() => machine.format(), deps);
     reportStateProblems(deps.replicator, () => machine.problems());

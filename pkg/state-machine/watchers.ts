@@ -1,4 +1,6 @@
 import type { JsonValue, Position } from "../base/index.js";
+import { IdleStreams } from "../replication/client/idle-streams.js";
+import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { READ_RULES } from "../replication/options/call-options.js";
 import { OptionChecker } from "../replication/options/checker.js";
@@ -6,7 +8,7 @@ import { FUNCTION, strict } from "../replication/options/rules.js";
 import type { Entry } from "../replication/ports/entry.js";
 import { decodeLevel } from "../replication/ports/format-level.js";
 import type { AnyBookmark, Replicator } from "../replication/replicator.js";
-import type { Logger } from "../runtime/index.js";
+import type { Logger, Timers } from "../runtime/index.js";
 import type { CommandFeed } from "./command-feed.js";
 import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.js";
 
@@ -74,11 +76,13 @@ export const WATCH_OPTIONS = new OptionChecker<WatchOptions<never, unknown>>({
 export class Watchers {
   readonly replicator: Replicator;
   readonly feed: CommandFeed;
+  readonly idle: IdleStreams;
   failure: ReplicationError | undefined;
   readonly #logger: Logger;
 
-  constructor(replicator: Replicator, feed: CommandFeed, logger: Logger) {
+  constructor(replicator: AnyReplicator, feed: CommandFeed, logger: Logger, timers: Timers) {
     this.#logger = logger;
+    this.idle = new IdleStreams(replicator, timers, replicator.readLevel);
     this.replicator = replicator;
     this.feed = feed;
     replicator.onEvent((event) => {
@@ -219,12 +223,18 @@ class Watcher<State, Command, Result, View>
   #changed(): Promise<void> {
     const { listeners } = this.#node.feed;
     const { signal } = this.#options;
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
       const wake = (): void => {
         listeners.delete(wake);
         signal?.removeEventListener("abort", wake);
+        endIdle();
         resolve();
       };
+      const endIdle = this.#node.idle.add((error) => {
+        this.#isEnded = true;
+        reject(error);
+        wake();
+      });
       listeners.add(wake);
       signal?.addEventListener("abort", wake);
     });

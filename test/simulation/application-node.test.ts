@@ -30,6 +30,22 @@ function collect<T>(events: AsyncIterable<T>) {
   return { seen, ended };
 }
 
+/** Like `collect`, for a consumer that resumes on the same node. */
+function collectResuming(node) {
+  const seen = [];
+  const follow = async () => {
+    try {
+      for await (const event of node.watch({ read: commandsOf, after: seen.at(-1) }))
+        seen.push(event);
+    } catch (error) {
+      if (error.code !== "LAGGING") throw error;
+      await follow();
+    }
+  };
+  void follow();
+  return seen;
+}
+
 describe("time", () => {
   it.each(REPLICATED)(
     "SM-23 %s: a follower's wrong clock is reported and not used",
@@ -185,7 +201,8 @@ describe("watch", () => {
   });
 
   it("SM-22 a node that catches up by snapshot sends a reset with the state", async () => {
-    const cluster = await MachineCluster.start(journal, "raft", COMPACTING);
+    const settings = { ...COMPACTING, NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE" };
+    const cluster = await MachineCluster.start(journal, "raft", settings);
     const { name, node } = cluster.follower;
     const { seen } = collect(node.watch({ read: commandsOf }));
     cluster.isolate(name, true);
@@ -204,6 +221,42 @@ describe("watch", () => {
     );
     expect(mirror).toEqual([..."abcd"]);
   });
+
+  it.each([
+    ["raft", "follower", {}],
+    ["raft", "leader", {}],
+    ["ha_standby", "follower", ASYNC],
+    ["ha_standby", "leader", ASYNC],
+    [
+      "raft",
+      "follower",
+      { NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE", NORNICDB_CLUSTER_MAX_STALENESS: "1s" },
+    ],
+  ] as const)(
+    "SM-22 %s: a %s that is cut off ends its watches, which resume elsewhere: %o",
+    async (mode, role, settings) => {
+      const cluster = await MachineCluster.start(journal, mode, settings);
+      const { name, node } = cluster[role];
+      const other = cluster.members.find((member) => member.name !== name).node;
+      const [cut, spared] = [collect(node.watch()), collect(other.watch())];
+      let failure: unknown;
+      cut.ended.catch((error) => {
+        failure = error;
+      });
+      await cluster.run(node.apply("a"));
+      await cluster.time.advance(20_000);
+      expect(failure).toBeUndefined();
+      cluster.isolate(name, true);
+      await cluster.time.advance(12_000);
+      expect(failure).toMatchObject({ code: "LAGGING" });
+      await expect(cluster.run(node.watch().next())).rejects.toMatchObject({ code: "LAGGING" });
+      await cluster.run(other.apply("b"));
+      await cluster.time.advance(1_000);
+      const resumed = await cluster.run(other.watch({ after: cut.seen.at(-1) }).next());
+      expect(resumed.value.command).toBe("b");
+      expect(spared.seen).toMatchObject([{ command: "a" }, { command: "b" }]);
+    },
+  );
 
   it("SM-22 a migration resets the watchers that mirror the state", async () => {
     const definition = { ...journal };
@@ -243,7 +296,7 @@ describe("watch", () => {
     const former = cluster.leader;
     await cluster.run(former.node.apply("kept"));
     await cluster.time.advance(1_000);
-    const { seen } = collect(former.node.watch({ read: commandsOf }));
+    const seen = collectResuming(former.node);
     cluster.network.setLink(former.name, cluster.follower.name, { cut: true });
     cluster.isolate(former.name, true);
     const lost = await cluster.run(Promise.all([..."vwxyz"].map((one) => former.node.apply(one))));

@@ -213,6 +213,7 @@ export class Graph extends BaseNode<GraphWrites> {
   /**
    * Streams committed changes in order, each once. Without `follow` it stops at the current end of
    * the log.
+   * @throws ReplicationError `COMPACTED`; `LAGGING` if the node is cut off
    */
   async *changes(options?: ChangesOptions): AsyncGenerator<Change> {
     const checked = this.#deps.conversions.CHANGES_OPTIONS.check(options, this.#deps.logger);

@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import type { ServiceLimits } from "../../admin/limits.js";
 import type { OutputMemory } from "../../admin/memory/output-memory.js";
 import { deferred, type LogIndex, type Position } from "../../base/index.js";
+import type { IdleStreams } from "../../replication/client/idle-streams.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import type { Change, GraphReader } from "../../storage/index.js";
@@ -56,13 +57,16 @@ export class ChangeFeed {
   #cancelPoll: Cancel = () => {};
   readonly #closing = new AbortController();
   readonly #shared: SharedBatches;
+  readonly #idle: IdleStreams | undefined;
 
   constructor(
     source: ChangeSource,
     timers: Timers,
     limits: ChangeFeedLimits,
     memory?: OutputMemory,
+    idle?: IdleStreams,
   ) {
+    this.#idle = idle;
     this.#source = source;
     this.#timers = timers;
     this.#limits = limits;
@@ -217,7 +221,10 @@ export class ChangeFeed {
     return applied;
   }
 
-  /** Resolves when an entry after `scanned` is applied, or when the stream must end. */
+  /**
+   * Resolves when an entry after `scanned` is applied, or when the stream must end.
+   * @throws ReplicationError `LAGGING` if this node is cut off
+   */
   async #waitForChanges(scanned: number, signal: AbortSignal): Promise<void> {
     if (this.#appliedIndex > scanned || signal.aborted || this.#closed) return;
     const woken = deferred();
@@ -225,10 +232,15 @@ export class ChangeFeed {
     signal.addEventListener("abort", waiter.wake, { once: true });
     this.#waiters.add(waiter);
     if (this.#waiters.size === 1) this.#poll();
-    await woken.promise;
-    signal.removeEventListener("abort", waiter.wake);
-    this.#waiters.delete(waiter);
-    if (this.#waiters.size === 0) this.#cancelPoll();
+    const endIdle = this.#idle?.add(woken.reject);
+    try {
+      await woken.promise;
+    } finally {
+      endIdle?.();
+      signal.removeEventListener("abort", waiter.wake);
+      this.#waiters.delete(waiter);
+      if (this.#waiters.size === 0) this.#cancelPoll();
+    }
   }
 
   #poll(): void {

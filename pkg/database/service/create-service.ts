@@ -8,6 +8,7 @@ import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
 import { startCountdown } from "../../replication/client/countdown.js";
 import { FloorGate } from "../../replication/client/floor-gate.js";
+import { IdleStreams } from "../../replication/client/idle-streams.js";
 import {
   type Command,
   READ_LEVELS,
@@ -120,7 +121,8 @@ class NodeService extends NodeAdminService implements Service {
     this.#largeCommands = new BudgetQueue(byteBudget(this.limits.largeCommandsBytesMax), timers);
     if (hasConflicts(storage)) this.#conflictMetrics = new ConflictMetrics(storage, metrics);
     this.#readLevel = deps.readLevel ?? "ONE";
-    this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output);
+    const idle = new IdleStreams(replicator, timers, this.#readLevel);
+    this.#feed = new ChangeFeed(storage, timers, this.limits, this.memory?.output, idle);
     this.#adminActions = hasConflicts(storage)
       ? conflictActions(storage, replicator, () => this.#passBarrier())
       : {};

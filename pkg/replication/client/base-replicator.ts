@@ -1,10 +1,17 @@
 import type { Position } from "../../base/index.js";
 import { invariant } from "../../base/index.js";
+import { ReplicationError } from "../errors.js";
 import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.js";
 import type { SnapshotReader, StateMachine } from "../ports/index.js";
 import type { ReclaimedSpace } from "../ports/state-machine.js";
-import type { Mode, ReadLevel } from "../replicator.js";
+import type { Mode, ReadLevel, Receipt } from "../replicator.js";
 import type { AdminAction, AdminArgs } from "../requests.js";
+import type {
+  ConflictChoice,
+  ConflictPageOptions,
+  RegionConflictPage,
+  ResolveConflictOptions,
+} from "./conflict-types.js";
 import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
 import { sendAdminCommand } from "./send.js";
 
@@ -72,6 +79,26 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
     super({ ...deps, mode: kind });
     this.kind = kind;
     this.#deps = deps;
+  }
+
+  /** @internal The level of a read that names none. */
+  get readLevel(): ReadLevel {
+    return this.#deps.readLevel ?? "ONE";
+  }
+
+  /** Only active-active regions have conflicts, so the page is empty in any other deployment. */
+  async listConflicts(_options?: ConflictPageOptions): Promise<RegionConflictPage> {
+    return { conflicts: [], next: null };
+  }
+
+  /** @throws ReplicationError `NOT_FOUND`, except in active-active regions */
+  async resolveConflict(
+    id: string,
+    _choice: ConflictChoice | { readonly keep: "loser" },
+    _options?: ResolveConflictOptions,
+  ): Promise<Receipt> {
+    const message = `there is no conflict "${id}": only active-active regions have conflicts`;
+    throw new ReplicationError("NOT_FOUND", message);
   }
 
   /**

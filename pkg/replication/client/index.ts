@@ -14,22 +14,21 @@ export type {
   UpgradeStatus,
 } from "./base-replicator.js";
 export type { TransferOptions, TransferResult, VerificationResult } from "./cluster-replicator.js";
+export type {
+  ConflictChoice,
+  ConflictPageOptions,
+  ConflictSide,
+  RegionConflict,
+  RegionConflictPage,
+  ResolveConflictOptions,
+} from "./conflict-types.js";
 export {
   type FailoverPauseResult,
   HaStandbyReplicator,
   type PromoteOptions,
   type PromotionResult,
 } from "./ha-standby-replicator.js";
-export {
-  type ConflictChoice,
-  type ConflictPageOptions,
-  type ConflictSide,
-  MultiRegionReplicator,
-  type RegionConflict,
-  type RegionConflictPage,
-  type RegionPromotionResult,
-  type ResolveConflictOptions,
-} from "./multi-region-replicator.js";
+export { MultiRegionReplicator, type RegionPromotionResult } from "./multi-region-replicator.js";
 export { type RaftMember, RaftReplicator } from "./raft-replicator.js";
 export { StandaloneReplicator } from "./standalone-replicator.js";
 

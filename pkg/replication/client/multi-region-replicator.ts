@@ -1,4 +1,4 @@
-import type { Awaitable, JsonValue } from "../../base/index.js";
+import type { Awaitable } from "../../base/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
 import type { Health, RegionHealth } from "../health-types.js";
@@ -10,62 +10,17 @@ import type {
   RegionRepairResult,
   RegionsVerification,
 } from "../region-results.js";
-import type { Receipt, WriteOptions } from "../replicator.js";
+import type { Receipt } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
 import { isUnnamedLoser, keepSoleLoser } from "./conflict-lookup.js";
+import type {
+  ConflictChoice,
+  ConflictPageOptions,
+  RegionConflict,
+  RegionConflictPage,
+  ResolveConflictOptions,
+} from "./conflict-types.js";
 import { RaftGroupReplicator } from "./raft-replicator.js";
-
-/** One of the concurrent writes of a conflict. */
-export interface ConflictSide {
-  /** The region that accepted the write. */
-  readonly origin: string;
-  /** The write's sequence number in its origin region. */
-  readonly seq: number;
-  /** The write's hybrid logical clock timestamp. */
-  readonly clock: string;
-  /** The value written. Absent for a deletion. */
-  readonly value?: JsonValue | undefined;
-}
-
-/** Concurrent writes of several regions that disagree on a field, or together violate a constraint. */
-export interface RegionConflict {
-  /** The conflict's id, which is the same in every region. */
-  readonly id: string;
-  /** The entity, such as `n:ID` for a node or `e:ID` for an edge. */
-  readonly key: string;
-  /** The field in conflict, such as `property:NAME`. */
-  readonly field: string;
-  /** The type of conflict, such as `value` or `update_delete`. */
-  readonly kind: string;
-  /** The winning write, whose value reads return. */
-  readonly winner: ConflictSide;
-  readonly losers: readonly ConflictSide[];
-  /** How the conflict ended; undefined while it is open. */
-  readonly how?: "overwritten" | "resolved";
-}
-
-export type ConflictChoice =
-  | { readonly keep: "winner" }
-  | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
-  /** Replaces the conflicting values with a new one. Valid only for a conflict on a property. */
-  | { readonly value: JsonValue };
-
-export interface ConflictPageOptions {
-  /** Selects whether open or ended conflicts are listed. Default: `open`. */
-  readonly state?: "open" | "ended" | undefined;
-  /** Pagination cursor: the `next` value of the previous page. */
-  readonly after?: string | undefined;
-  /** Page size, from 1 to 1,000. Default: 100. */
-  readonly limit?: number | undefined;
-}
-
-export interface RegionConflictPage {
-  readonly conflicts: readonly RegionConflict[];
-  /** Cursor to pass as `after` for the next page; null on the last page. */
-  readonly next: string | null;
-}
-
-export type ResolveConflictOptions = WriteOptions;
 
 export interface RegionPromotionResult {
   readonly promoted: string;
@@ -176,7 +131,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
    * Returns one page of this region's conflicts, read at the node's level: open conflicts in key order, or ended
    * conflicts newest first.
    */
-  async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
+  override async listConflicts(options: ConflictPageOptions = {}): Promise<RegionConflictPage> {
     const {
       state = "open",
       after = "",
@@ -185,7 +140,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_MAX) {
       throw invalid("limit", `must be an integer from 1 to ${PAGE_MAX}`);
     }
-    if (this.#deps.hasPrimaryRegion) return { conflicts: [], next: null };
+    if (this.#deps.hasPrimaryRegion) return super.listConflicts();
     const store = this.#deps.conflictStore;
     if (store === undefined) throw invalid("storage", "lists no conflicts: use openRegionStorage");
     await this.read();
@@ -199,12 +154,13 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
    * Resolves an open conflict with a write, which reaches the other regions like any other. A sole
    * loser needs no `origin` and `seq`.
    */
-  async resolveConflict(
+  override async resolveConflict(
     id: string,
     choice: ConflictChoice | { readonly keep: "loser" },
     options: ResolveConflictOptions = {},
   ): Promise<Receipt> {
     if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
+    if (this.#deps.hasPrimaryRegion) return super.resolveConflict(id, choice);
     const { conflictStore: store, encodeResolution } = this.#deps;
     const isUnnamed = store !== undefined && isUnnamedLoser(choice);
     const complete = isUnnamed ? await keepSoleLoser(this, store, id) : checkChoice(choice);

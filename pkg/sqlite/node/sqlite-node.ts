@@ -105,7 +105,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.#outerWrites = new OuterWrites(deps.timers);
     this.importer = new Importer({ ...deps, floor: this.floor, sender: this.#sender });
     this.#setup = new Setup({ ...deps, sender: this.#sender });
-    this.#watchers = new Watchers(replicator, machine.feed, deps.logger);
+    this.#watchers = new Watchers(replicator, machine.feed, deps.logger, deps.timers);
     this.#connectionDeps = {
       ...deps,
       sender: this.#sender,

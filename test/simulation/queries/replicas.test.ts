@@ -69,6 +69,28 @@ describe.each(["raft", "ha_standby", "multi_region"] as const)("%s: on a followe
       expect(await rows(follower, batches)).toEqual([[100, 100]]);
     }));
 
+  it("SV-13 a change stream outlasts an idle cluster, and ends once its node is cut off", () =>
+    simulate(mode, async (simulation) => {
+      const { machines } = simulation.clusters[0];
+      const follower = machines.find(({ process }) => !process.replicator.isLeader());
+      const request = { after: 0, follow: true, signal: new AbortController().signal };
+      let failure: unknown;
+      const follow = async () => {
+        for await (const batch of await follower.process.service.changes(request))
+          expect(batch).toHaveLength(1);
+      };
+      follow().catch((error) => {
+        failure = error;
+      });
+      await rows(follower, "CREATE ()");
+      await simulation.wait(10_000, 10_000);
+      expect(failure).toBeUndefined();
+      simulation.isolate(follower);
+      await simulation.wait(8_000, 8_000);
+      expect(failure).toMatchObject({ code: "LAGGING" });
+      await expect(follow()).rejects.toMatchObject({ code: "LAGGING" });
+    }));
+
   it("a constraint that first needs an index is created", () =>
     onFollower(async (follower) => {
       await rows(follower, "UNWIND range(1, 2100) AS i CREATE (:T {i: i})");
@@ -143,6 +165,13 @@ describe("concurrent statements in two regions", () => {
         [110, null],
       ]);
       expect(await rows(machine, "MATCH ()-[r]->() RETURN sum(r.moved)")).toEqual([[20]]);
+      expect(conflicts).toEqual([]);
+    });
+  });
+
+  it("MR-77 the preconditions with which a query commits claim nothing", () => {
+    const statements = ["MATCH (a:A) SET a.x = 1", "MATCH (a:A) SET a.y = 1"] as const;
+    return diverge("CREATE (:A)", statements, async (_, conflicts) => {
       expect(conflicts).toEqual([]);
     });
   });

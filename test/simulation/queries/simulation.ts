@@ -126,6 +126,13 @@ export class QueriesSimulation {
     set(false);
   }
 
+  isolate({ name }: Machine): void {
+    for (const other of this.#machines.filter((machine) => machine.name !== name)) {
+      this.#network.setLink(name, other.name, { cut: true });
+      this.#network.setLink(other.name, name, { cut: true });
+    }
+  }
+
   /** Cuts or restores all links between regions. */
   setRegionsCut(cut: boolean): void {
     for (const { machines } of this.clusters)
