@@ -4,7 +4,7 @@ import { pendingRejoin } from "../data-dir/rejoin.js";
 import { recordStartFailure } from "../data-dir/start-failure.js";
 import { ReplicationError } from "../replication/errors.js";
 import { WRITE_OPTIONS } from "../replication/options/call-options.js";
-import { matching, strict } from "../replication/options/rules.js";
+import { matching, misplaced, strict } from "../replication/options/rules.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Replicator } from "../replication/replicator.js";
 import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.js";
@@ -60,6 +60,8 @@ const RULES = {
     aliases: ["stateMachine"],
     resembles: /machine/,
   }),
+  bolt: misplaced("passed to openGraph, which serves Bolt and also has a replicator"),
+  resolver: misplaced("passed to openGraph, or to openRegionStorage in the option storage"),
 };
 
 /** Starts a node of your own state machine in the configured mode. */

@@ -1,7 +1,9 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import { expect, it, onTestFinished, vi } from "vitest";
+import neo4j from "neo4j-driver";
+import ts from "typescript";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import type { RaftReplicator } from "../../pkg/api/index.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
@@ -9,7 +11,7 @@ import { openReplicator, storage } from "../harness/library.js";
 import { ROOT } from "../harness/nornicd.js";
 import { runNode } from "../harness/run-program.js";
 import { codeBlocks } from "../harness/runbooks/markdown.js";
-import { linkedProject, saveFiles } from "../harness/runbooks/project.js";
+import { inTerminal, linkedProject } from "../harness/runbooks/project.js";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
 const example = (page: string, call: string) =>
@@ -35,26 +37,56 @@ it("the page's contract test passes", async () => {
   expect([code, out]).toEqual([0, expect.stringMatching(/pass [1-9]/)]);
 });
 
+/** Compiles the page's modules under `strict` against the source, and saves them as JavaScript. */
+function compiledProject(): string {
+  const cwd = linkedProject();
+  const files = codeBlocks(read("docs/guides/replicator.md")).flatMap(({ text }) => {
+    const name = /^\/\/ (\w+\.mts)\n/.exec(text)?.[1];
+    if (name === undefined) return [];
+    writeFileSync(path.join(cwd, name), text);
+    return path.join(cwd, name);
+  });
+  const program = ts.createProgram(files, {
+    strict: true,
+    target: ts.ScriptTarget.ES2023,
+    module: ts.ModuleKind.NodeNext,
+    types: ["node"],
+    typeRoots: [path.join(ROOT, "node_modules/@types")],
+    paths: { "nornic-replication": [path.join(ROOT, "pkg/api/index.ts")] },
+  });
+  expect(files).toHaveLength(2);
+  for (const source of files.map((file) => program.getSourceFile(file))) {
+    const errors = [
+      program.getSyntacticDiagnostics(source),
+      program.getSemanticDiagnostics(source),
+    ];
+    expect(errors.flat().map(({ messageText }) => messageText)).toEqual([]);
+    program.emit(source);
+  }
+  return cwd;
+}
+
+function regionEnvironments(ports: readonly number[]) {
+  return [0, 1].map((at) => ({
+    NORNICDB_DATA_DIR: `data${at}`,
+    NORNICDB_CLUSTER_MODE: "multi_region",
+    NORNICDB_CLUSTER_NODE_ID: `n${at}`,
+    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once",
+    NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${ports[at]}`,
+    NORNICDB_CLUSTER_REGION_ID: `r${at}`,
+    NORNICDB_CLUSTER_REMOTE_REGIONS: `r${1 - at}:127.0.0.1:${ports[1 - at]}`,
+  }));
+}
+
 /** Each region bids while the other is stopped. The later bid is lower, and wins by default. */
-const TWO_BIDS = `
+const twoBids = (envs: readonly object[]) => `
 import { setTimeout as sleep } from "node:timers/promises";
 import { openReplicator } from "nornic-replication";
 import { encodeOperations } from "nornic-replication/storage";
-import { openAuction } from "./auction.mjs";
 import { keepHighestBids } from "./bids.mjs";
 
-const [how, ...ports] = process.argv.slice(2);
 async function open(at) {
-  const env = {
-    NORNICDB_DATA_DIR: new URL("data" + at, import.meta.url).pathname,
-    NORNICDB_CLUSTER_MODE: "multi_region",
-    NORNICDB_CLUSTER_NODE_ID: "n" + at,
-    NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once",
-    NORNICDB_CLUSTER_BIND_ADDR: "127.0.0.1:" + ports[at],
-    NORNICDB_CLUSTER_REGION_ID: "r" + at,
-    NORNICDB_CLUSTER_REMOTE_REGIONS: "r" + (1 - at) + ":127.0.0.1:" + ports[1 - at],
-  };
-  const node = await (how === "resolver" ? openAuction(env) : openReplicator({ env }));
+  const node = await openReplicator({ env: ${JSON.stringify(envs)}[at] });
   await node.ready();
   return node;
 }
@@ -70,18 +102,84 @@ await bid(second, 5);
 first = await open(0);
 const read = async (id) => second.storage.getNode(id, await second.replicator.read("LEADER"));
 while (!(await read("marker"))) await sleep(50);
-if (how === "resolution") await keepHighestBids(second.replicator);
-console.log((await read("lot")).properties.bid);
+await keepHighestBids(second.replicator);
+console.log("bid", (await read("lot")).properties.bid, "done");
 await Promise.all([first.close(), second.close()]);
 `;
 
-it.each(["resolution", "resolver"])("the page's %s keeps the highest bid", async (how) => {
-  const cwd = linkedProject();
-  saveFiles("docs/guides/replicator.md", cwd);
-  const program = path.join(cwd, "main.mjs");
-  writeFileSync(program, TWO_BIDS);
-  const { code, out, err } = await runNode([program, how, ...(await freePorts(2)).map(String)]);
-  expect([code, out], err).toEqual([0, "9\n"]);
+describe("the page's modules", () => {
+  let compiled: Record<string, string> | undefined;
+
+  function project() {
+    const cwd = compiled ? linkedProject() : compiledProject();
+    compiled ??= Object.fromEntries(
+      ["shop.mjs", "bids.mjs"].map((name) => [name, readFileSync(path.join(cwd, name), "utf8")]),
+    );
+    for (const [name, text] of Object.entries(compiled)) writeFileSync(path.join(cwd, name), text);
+    const run = (env: object, program: string) => {
+      const variables = Object.entries(env).map(([name, value]) => `${name}='${value}'`);
+      return inTerminal(cwd, `${variables.join(" ")} ${process.execPath} ${program}`);
+    };
+    const start = async (env: object) => {
+      const [PORT, bolt] = await freePorts(2);
+      const shop = run({ ...env, PORT, BOLT: `127.0.0.1:${bolt}` }, "shop.mjs");
+      const driver = neo4j.driver(`bolt://127.0.0.1:${bolt}`, undefined, {
+        disableLosslessIntegers: true,
+      });
+      onTestFinished(() => driver.close());
+      await shop.waitFor("ready");
+      return {
+        ...shop,
+        cypher: async (text: string) =>
+          (await driver.executeQuery(text)).records.map((record) => [...record.values()]),
+        buy: async (order: string) =>
+          (await fetch(`http://127.0.0.1:${PORT}/cup/${order}`, { method: "PUT" })).status,
+      };
+    };
+    return { cwd, run, start };
+  }
+
+  it("sell each item once, also to a client that repeats its request", async () => {
+    const { start } = project();
+    const shop = await start({ NORNICDB_DATA_DIR: "data" });
+    await shop.cypher("CREATE (:Item {sku: 'cup', stock: 3})");
+    expect([await shop.buy("a"), await shop.buy("a")]).toEqual([201, 200]);
+    const statuses = await Promise.all([..."bcdef"].map(shop.buy));
+    expect(statuses.sort()).toEqual([201, 201, 409, 409, 409]);
+    expect(await shop.buy("a")).toBe(200);
+    expect(await shop.cypher("MATCH (i:Item) RETURN i.stock")).toEqual([[0]]);
+    await shop.waitFor("created order:a");
+  });
+
+  it("report the last item that two regions sell, and merge their prices", async () => {
+    const { start } = project();
+    const [eu, us] = regionEnvironments(await freePorts(2));
+    let [first, second] = await Promise.all([start(eu), start(us)]);
+    await first.cypher("CREATE (:Item {sku: 'cup', stock: 1})");
+    await second.waitFor("created");
+    // Each region writes while the other is stopped. The later values would win by default.
+    await second.kill("SIGKILL");
+    expect(await first.buy("a")).toBe(201);
+    await first.cypher("MATCH (i:Item) SET i.price = 5");
+    await first.kill("SIGKILL");
+    second = await start(us);
+    expect(await second.buy("b")).toBe(201);
+    await second.cypher("MATCH (i:Item) SET i.price = 9");
+    first = await start(eu);
+    for (const shop of [first, second]) {
+      await shop.waitFor("conflict consumed:property:stock");
+      await shop.waitFor("conflict property:price");
+      expect(await shop.cypher("MATCH (i:Item) RETURN i.stock, i.price")).toEqual([[-1, 5]]);
+    }
+  });
+
+  it("keep the highest bid", async () => {
+    const { cwd, run } = project();
+    writeFileSync(path.join(cwd, "main.mjs"), twoBids(regionEnvironments(await freePorts(2))));
+    const program = run({}, "main.mjs");
+    await program.waitFor("done");
+    expect(program.output()).toContain("bid 9");
+  });
 });
 
 it("an embedded cluster adds a member as the page says", async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { closeAllInOrder } from "../../base/index.js";
 import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { STRING, strict } from "../../replication/options/rules.js";
+import { misplaced, STRING, strict } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
@@ -19,9 +19,10 @@ import {
   warnOfUnused,
 } from "../../wiring/settings/config-sources.js";
 import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.js";
+import { RESOLVER_RULE, type ResolverOption } from "../wiring/resolver-option.js";
 import { Graph } from "./graph.js";
 
-export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions {
+export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions, ResolverOption {
   /**
    * The data directory; created if missing. If undefined, or with `env`, it defaults to
    * `NORNICDB_DATA_DIR`, then `./data`. Without either key the graph is temporary: `close` deletes it.
@@ -35,7 +36,8 @@ export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions
 }
 
 type Options = WithAnyLogger<OpenGraphOptions>;
-type Arguments = NodeArguments & Pick<OpenGraphOptions, "bolt">;
+type OwnOptions = Pick<OpenGraphOptions, "bolt" | "resolver"> & { readonly storage?: never };
+type Arguments = NodeArguments & OwnOptions;
 
 /**
  * Opens a graph in this process. A cluster may not have a leader yet when it resolves; see `ready`.
@@ -56,8 +58,10 @@ export function openGraph(source: NodeSource<Options>, options?: Options): Promi
 // A separate signature, so that a path which may be undefined does not compile.
 export function openGraph(options?: Options): Promise<Graph>;
 export async function openGraph(...given: unknown[]): Promise<Graph> {
-  const options = readArguments<Pick<OpenGraphOptions, "bolt">>(given[0], given[1], {
+  const options = readArguments<OwnOptions>(given[0], given[1], {
     bolt: strict(STRING),
+    resolver: RESOLVER_RULE,
+    storage: misplaced("passed to openReplicator; openGraph takes dataDir and resolver"),
   });
   const { config, env, dataDir, settings = {}, logger } = options;
   // A key without a value comes from an unset variable, and its graph is meant to be kept.
@@ -90,7 +94,7 @@ export async function openGraph(...given: unknown[]): Promise<Graph> {
 }
 
 async function open(options: Arguments, afterClose: readonly (() => void)[]): Promise<Graph> {
-  const { bolt, logger, network, metrics, limits } = options;
+  const { bolt, logger, network, metrics, limits, resolver } = options;
   const served = bolt === undefined ? {} : { "bolt.enabled": true, "bolt.addr": bolt };
   const loaded = loadSources({ ...options, settings: { ...options.settings, ...served } });
   if (loaded.config.witness) {
@@ -111,6 +115,7 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     metrics,
     limits,
     network,
+    resolver,
     isEmbedded: true,
     routesDrivers: bolt === undefined,
   });

@@ -8,7 +8,7 @@ import {
   COUNT,
   FUNCTION,
   INTERNAL,
-  matching,
+  misplaced,
   OBJECT,
   oneOf,
   STRING,
@@ -36,7 +36,7 @@ export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly i
   client: INTERNAL,
   isOrdered: INTERNAL,
   isReadable: INTERNAL,
-  if: { ...INTERNAL, ...strict(matching("in the operation, not in the options", () => false)) },
+  if: misplaced("in the operation, not in the options"),
 });
 
 /** The names that Neo4j's drivers use, and those of the session layer. */

@@ -30,6 +30,7 @@ import { createService, type Service } from "../service/index.js";
 import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
 import { TransactionManager } from "../txn/index.js";
 import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
+import type { ResolverOption } from "../wiring/resolver-option.js";
 import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
 import { listenSql } from "./listeners/listen-sql.js";
 import { LocalSql } from "./local-sql.js";
@@ -63,7 +64,10 @@ export interface RunningServer {
   close(): Promise<void>;
 }
 
-export interface ServerOptions extends BoltOptions, Omit<CreateReplicatorOptions, "logger"> {
+export interface ServerOptions
+  extends BoltOptions,
+    ResolverOption,
+    Omit<CreateReplicatorOptions, "logger"> {
   /** The process runs only this node, whose memory budget then covers all of it. */
   readonly ownsProcess?: boolean | undefined;
   /** Ends a start that waits for the backup. */
@@ -80,17 +84,14 @@ export async function startServer(
   // Import the HTTP server while the storage threads start; both take about as long.
   if (loaded.http.enabled) loadHttp().catch(() => {});
   let adminUrl: string | null = null;
-  const { ownsProcess = false } = options;
+  const { ownsProcess = false, network, metrics, limits, resolver, stopping } = options;
   const plan = memoryPlanOf(loaded, ownsProcess, parent);
   if (plan !== undefined && ownsProcess) setProcessMemoryPlan(plan);
   const node = await prepareNode(loaded, {
     logger: parent,
     labelsLog: !options.isEmbedded,
     server: { metrics: monitoring?.metrics, adminUrl: () => adminUrl },
-    network: options.network,
-    metrics: options.metrics,
-    limits: options.limits,
-    stopping: options.stopping,
+    ...{ network, metrics, limits, resolver, stopping },
     listeners: servesClients(loaded) ? requiredListeners(loaded, options) : undefined,
     checkCredentials: () => checkCredentials(loaded),
   });

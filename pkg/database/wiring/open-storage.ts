@@ -15,6 +15,7 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow } from "../../runtime/node/sync-path.js";
 import { threadProgram } from "../../runtime/node/threads.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import { openRegionStorage } from "../../storage/open-region-storage.js";
 import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
@@ -26,9 +27,13 @@ import { firstIndexOf } from "../../wal/index.js";
  * @throws ReplicationError `STORAGE_FAILED` for a corrupt store on a standalone node whose log is
  * compacted, or if the set-aside data has reached its bound
  */
-export async function openStorage(config: Config, logger: Logger): Promise<SqliteStorage> {
+export async function openStorage(
+  config: Config,
+  logger: Logger,
+  resolver?: Resolver,
+): Promise<SqliteStorage> {
   try {
-    return await open(config, logger);
+    return await open(config, logger, resolver);
   } catch (error) {
     if (!(error instanceof StateMachineError && error.code === "STORAGE_DAMAGED")) throw error;
     const directory = walDirectory({ replicationDir: config.cluster.dataDir });
@@ -55,7 +60,7 @@ export async function openStorage(config: Config, logger: Logger): Promise<Sqlit
     const source = isLogComplete ? "the log" : "another node";
     const text = `[storage] The store is corrupt and is rebuilt from ${source}`;
     logger.log("error", "storage_set_aside", text, { reason: error.message, kept });
-    return open(config, logger);
+    return open(config, logger, resolver);
   }
 }
 
@@ -73,7 +78,7 @@ export function setAside(path: string, nowMs: number): string {
   return kept;
 }
 
-async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
+async function open(config: Config, logger: Logger, resolver?: Resolver): Promise<SqliteStorage> {
   const options = {
     path: databaseFile(config),
     threads: config.cluster.threads,
@@ -84,7 +89,9 @@ async function open(config: Config, logger: Logger): Promise<SqliteStorage> {
     clock: systemClock,
     logger,
   };
-  if (isActiveActive(config)) return openRegionStorage(options);
+  // A function cannot be passed to a worker thread.
+  if (isActiveActive(config))
+    return openRegionStorage(resolver ? { ...options, resolver, threads: "single" } : options);
   const writerProgram =
     options.threads === "worker" ? threadProgram("node-worker", import.meta.url) : undefined;
   return openSqliteStorage({ ...options, writerProgram });

@@ -6,8 +6,9 @@ import { openNode, type Replica, withReplica } from "../../wiring/open-node.js";
 import { GRAPH_KIND } from "./graph-kind.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
+import type { ResolverOption } from "./resolver-option.js";
 
-export interface PrepareNodeOptions extends NodeOptions {
+export interface PrepareNodeOptions extends NodeOptions, ResolverOption {
   readonly listeners?: PreflightOptions["listeners"];
   readonly checkCredentials?: PreflightOptions["checkCredentials"];
   /** Adds the node id and the mode to every log line. */
@@ -31,6 +32,7 @@ export async function prepareNode(
     listeners,
     checkCredentials,
     labelsLog,
+    resolver,
     logger: parent = silentLogger,
     ...options
   }: PrepareNodeOptions,
@@ -45,7 +47,7 @@ export async function prepareNode(
     const nodeId = await preflight(loaded, { listeners, checkCredentials, bindsClusterPort });
     const config = { ...loaded, nodeId };
     const logger = labelsLog ? parent.child({ node: nodeId, mode: config.mode }) : parent;
-    const storage = await openStorage(config, logger);
+    const storage = await openStorage(config, logger, resolver);
     const all = { ...options, logger, onClosed, kind: GRAPH_KIND, isRestored: true };
     return withReplica(system, config, storage, all, async (replica) => ({
       ...replica,

@@ -46,6 +46,11 @@ export function strict(rule: OptionRule): OptionRule {
   return { ...rule, isStrict: true };
 }
 
+/** An option that belongs elsewhere, and that the caller would miss if it were ignored. */
+export function misplaced(expected: string): OptionRule {
+  return { expected, parse: () => undefined, isStrict: true, isInternal: true };
+}
+
 export function matching(expected: string, test: (value: unknown) => boolean): OptionRule {
   return { expected, parse: (value) => (test(value) ? value : undefined) };
 }

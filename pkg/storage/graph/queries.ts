@@ -33,8 +33,18 @@ export function checkChars(chars: number, charsMax = Infinity): void {
     throw new ReplicationError("TOO_LARGE", `the result exceeds ${charsMax} characters`);
 }
 
+/** @throws ReplicationError `INVALID` if a caller has omitted the position, or not awaited it */
+export function checkPosition(atLeast: Position): void {
+  if (typeof atLeast?.index === "number") return;
+  throw new ReplicationError("INVALID", "a read of the storage needs a log position", {
+    field: "atLeast",
+    hint: "pass await replicator.read(), as in storage.getNode(id, await replicator.read())",
+  });
+}
+
 /** @throws ReplicationError `LAGGING` if `atLeast` has not been applied yet */
 export function checkApplied(applied: Position, atLeast: Position): void {
+  checkPosition(atLeast);
   if (applied.index >= atLeast.index) return;
   throw new ReplicationError(
     "LAGGING",

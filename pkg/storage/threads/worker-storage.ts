@@ -47,7 +47,7 @@ import type {
   OperationResult,
   Page,
 } from "../graph/graph.js";
-import { checkApplied, toLaggingError } from "../graph/queries.js";
+import { checkApplied, checkPosition, toLaggingError } from "../graph/queries.js";
 import { type Connection, openConnection } from "../sqlite/connection.js";
 import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
 import { PointReads } from "../sqlite/point-reads.js";
@@ -291,6 +291,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
 
   async committed(atLeast: Position): Promise<Position> {
     this.live();
+    checkPosition(atLeast);
     if (this.#dirty || atLeast.index > this.#committed.index) {
       const committed = await this.#commit().catch((error: unknown) => {
         throw toLaggingError(error, atLeast);

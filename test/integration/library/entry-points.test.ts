@@ -5,6 +5,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import type { NodeHandle } from "../../../pkg/api/index.js";
 import { deferred } from "../../../pkg/base/index.js";
 import { REJOIN_REQUEST } from "../../../pkg/replication/set-aside/inventory.js";
 import {
@@ -19,8 +20,10 @@ import {
   openStateMachine,
   storage,
 } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { bundleUrl, ROOT } from "../../harness/nornicd.js";
 import { runNode } from "../../harness/run-program.js";
+
+const { openSqlite } = await import(bundleUrl("sqlite"));
 
 let dataDir: string;
 beforeEach(() => {
@@ -153,6 +156,51 @@ describe("sources", () => {
       .toBe("failing");
     expect(codes).toContainEqual(expect.stringMatching(/^backup_/));
   });
+});
+
+describe("the graph's entry points", () => {
+  it.each([
+    [openReplicator, { bolt: "127.0.0.1:0" }, "bolt: must be passed to openGraph"],
+    [openReplicator, { resolver: () => 0 }, "resolver: must be passed to openGraph"],
+    [openGraph, { storage: () => {} }, "storage: must be passed to openReplicator"],
+    [openGraph, { conflictResolver: () => 0 }, "did you mean resolver?"],
+  ])("refuse an option that they would ignore (%#)", async (open, options, message) => {
+    await expect(open({ dataDir, ...options })).rejects.toThrow(message);
+  });
+
+  it.each(["worker", "single"])("a read needs a position, with threads %s", async (threads) => {
+    const settings = { "cluster.threads": threads };
+    const { replicator, storage } = await closing(openReplicator({ dataDir, settings }));
+    for (const position of [undefined, replicator.read()])
+      await expect(storage.getNode("a", position)).rejects.toMatchObject(INVALID);
+    expect(await replicator.listConflicts()).toEqual({ conflicts: [], next: null });
+    await expect(replicator.resolveConflict("a", { keep: "winner" })).rejects.toMatchObject({
+      code: "NOT_FOUND",
+    });
+  });
+});
+
+it("SV-13 the streams of a member that is left alone end with LAGGING", async () => {
+  const alone = async (open: (env: object) => Promise<NodeHandle>) => {
+    const nodes = await Promise.all(
+      (await clusterEnvironments("raft")).map((env) => closing(open(env))),
+    );
+    await Promise.all(nodes.map((node) => node.ready()));
+    await Promise.all(nodes.slice(1).map((node) => node.close()));
+    return nodes[0];
+  };
+  const [graph, db] = await Promise.all([
+    alone((env) => openGraph({ env: { ...env, NORNICDB_HTTP_ADDR: "127.0.0.1:0" } })),
+    alone((env) => openSqlite({ env })),
+  ]);
+  const lagging = { code: "LAGGING", message: expect.stringContaining("the stream ended") };
+  await Promise.all([
+    expect(graph.changes({ follow: true }).next()).rejects.toMatchObject(lagging),
+    expect(db.watch().next()).rejects.toMatchObject(lagging),
+    expect((await fetch(`${graph.httpUrl}/changes`)).json()).resolves.toMatchObject({
+      error: { code: "LAGGING" },
+    }),
+  ]);
 });
 
 describe("own storage", () => {
