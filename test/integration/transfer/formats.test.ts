@@ -1,7 +1,9 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { NORNICCTL } from "../../harness/nornicd.js";
+import { runNode } from "../../harness/run-program.js";
 import { TransferNode } from "../../harness/transfer.js";
 
 const node = new TransferNode();
@@ -354,6 +356,58 @@ describe("files of other programs", () => {
   ])("rejects %s before it writes", async (name, content, message) => {
     expect((await node.ctl(["import", node.file(name, content)])).err).toContain(message);
     expect(await node.content()).toEqual([]);
+  });
+
+  it.each([
+    [
+      "cypher",
+      "CREATE\n",
+      "(:Person {name: 'Ада Lovelace', n: 1}),\n",
+      "statement on line 1 has more",
+    ],
+    ["sql", "INSERT INTO t VALUES\n", "('Ада Lovelace', 1815, 'Ockham, UK'),\n", "is too long"],
+    ["json", '{"id":{\n', '"1234567": "Ада Lovelace, Ockham, UK",\n', "value on line 1 has more"],
+  ])(
+    "rejects an endless .%s statement within a small heap",
+    async (extension, start, line, cause) => {
+      const file = node.file(`endless.${extension}`, start + line.repeat(1_000_000));
+      const args = [NORNICCTL, "import", file, "--endpoint", node.graph.httpUrl as string];
+      const { err } = await runNode(["--max-old-space-size=128", ...args]);
+      rmSync(file);
+      expect(err).toContain(cause);
+    },
+  );
+
+  it("notes the statements whose MATCH misses a node, and lists in brackets", async () => {
+    const link = (rows: string) =>
+      `UNWIND ${rows} AS row MATCH (a {k: row.a}) MATCH (b {k: row.b}) CREATE (a)-[:R]->(b);`;
+    const script = [
+      "CREATE ({k: 'x'}), ({k: 'y,'});",
+      "MATCH (a {k: 'x'}), (b {k: 'y,'}) CREATE (a)-[:R]->(b);",
+      "MATCH (a {k: 'x'}), (b {k: 'z'}) CREATE (a)-[:R]->(b);",
+      link("[{a: 'x', b: 'y,'}, {a: 'y,', b: 'x'}]"),
+      link("[{a: 'x', b: 'y,'}, {a: 'z', b: 'x'}]"),
+      ":param rows => [{a: 'x', b: 'z'}]",
+      link("$rows"),
+      "MATCH (a {k: 'z'}) SET a.text = 'CREATE (a)';",
+    ];
+    const output = await node.import("s.cypher", { "s.cypher": script.join("\n") });
+    expect(output.match(/line \d created [^:]*/g)).toEqual([
+      "line 3 created nothing",
+      "line 5 created entities for only 1 of its 2 rows",
+      "line 7 created nothing",
+    ]);
+    const files = { "n.csv": 'id:ID,:LABEL,tags:string[]\n1,A,"[a, b, c]"\n' };
+    expect(await node.import("n.csv", files)).toContain("look like lists in brackets");
+  });
+
+  it("leaves no file of a refused export, also of the first of two", async () => {
+    await node.graph.query("CREATE (:`a:b`)-[:` R`]->()");
+    const [nodes, relationships] = [node.file("refused-n.csv"), node.file("refused-r.csv")];
+    await expect(node.graph.export({ nodes, relationships })).rejects.toThrow("blanks");
+    for (let round = 0; round < 20; round += 1)
+      await expect(node.graph.export(node.file(`refused-${round}.graphml`))).rejects.toThrow();
+    expect(readdirSync(node.file("")).filter((name) => name.startsWith("refused"))).toEqual([]);
   });
 
   it("rejects an option that would have no effect", async () => {

@@ -158,7 +158,7 @@ async function convertResult(run: ExportRun, spool: Spool, target: ExportTarget,
       "return only those, or export to one .csv or .jsonl file",
     );
   run.warn(
-    "the result has values other than nodes, relationships and paths, so it cannot be imported",
+    "the result has values other than nodes, relationships and paths, so it is written as rows",
   );
   const json = format === "apoc" ? plainJson : JSON.stringify;
   function* objects(): Output {
@@ -183,8 +183,9 @@ async function writeGraph(run: ExportRun, data: GraphData, target: ExportTarget,
     return run.write(target as string, WRITERS[format as keyof typeof WRITERS](data));
   const csv = new CsvWriter(run.options, run.warn);
   if (typeof target === "string") return run.write(target, writeGraphCsv(data, csv));
-  await run.write(target.nodes, writeGraphCsv(data, csv, "node"));
-  await run.write(target.relationships, writeGraphCsv(data, csv, "relationship"));
+  await run.write(target.nodes, writeGraphCsv(data, csv, "node"), () =>
+    run.write(target.relationships, writeGraphCsv(data, csv, "relationship")),
+  );
 }
 
 async function* cypherRows(run: ExportRun, text: string) {

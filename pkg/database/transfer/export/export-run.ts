@@ -46,11 +46,18 @@ export class ExportRun {
     });
   }
 
-  async write(path: string, parts: Iterable<string> | AsyncIterable<string>): Promise<void> {
+  /** @param writeNext - writes another file, without which this one is not kept */
+  async write(
+    path: string,
+    parts: Iterable<string> | AsyncIterable<string>,
+    writeNext?: () => Promise<void>,
+  ): Promise<void> {
     const chunks = Symbol.asyncIterator in parts ? parts : this.#inChunks(parts);
     const { writeStandardOutput } = this.#deps;
-    if (path !== "-" || writeStandardOutput === undefined) return writeOutput(path, chunks);
+    if (path !== "-" || writeStandardOutput === undefined)
+      return writeOutput(path, chunks, writeNext);
     for await (const chunk of chunks) await writeStandardOutput(Buffer.from(chunk));
+    await writeNext?.();
   }
 
   /** Joins the parts, and yields to the event loop between chunks. */

@@ -102,8 +102,10 @@ export function* splitScript(input: InputFile): Generator<ShellInput> {
   const splitter = new CypherStatementSplitter();
   for (const line of input.lines()) {
     yield* splitter.push(line.endsWith("\r") ? line.slice(0, -1) : line);
-    if (splitter.open.length > TRANSFER_LIMITS.recordCharsMax)
-      throw inputError(input.path, "a statement is too long", "split it, or close its quote");
+    const { line: begin, chars } = splitter.pending;
+    if (chars <= TRANSFER_LIMITS.recordCharsMax) continue;
+    const message = `the statement on line ${begin} has more than ${TRANSFER_LIMITS.recordCharsMax} characters`;
+    throw inputError(input.path, message, "split it, or close its quote");
   }
   yield* splitter.end();
 }

@@ -1,3 +1,5 @@
+import { StringBuilder } from "../../../base/string-builder.js";
+
 /** One unit of input: a statement without its semicolon, or a command such as `:begin`. */
 export interface ShellInput {
   readonly kind: "statement" | "command";
@@ -19,115 +21,116 @@ const TOKENS: Readonly<Record<LexerState, RegExp>> = {
   comment: /\*\//g,
 };
 
+class Lexer {
+  state: LexerState = "code";
+
+  /**
+   * Divides a line at the tokens that change the state.
+   * @returns each part without its comments, and the position of a semicolon that ends it
+   */
+  *parts(line: string): Generator<readonly [code: string, semicolonAt?: number]> {
+    for (let at = 0; at < line.length; ) {
+      const before = this.state;
+      const tokens = TOKENS[before];
+      tokens.lastIndex = at;
+      const found = tokens.exec(line);
+      const [token, index] = [found?.[0] ?? "", found?.index ?? line.length];
+      const start = at;
+      at = index + token.length;
+      if (before === "code") {
+        if (token === "/*") this.state = "comment";
+        else if (token === "'" || token === '"' || token === "`") this.state = token;
+      } else if (token === before || token === "*/") this.state = "code";
+      if (before === "comment") continue;
+      const isDropped = before === "code" && /^[/;]/.test(token);
+      const code = line.slice(start, isDropped ? index : at);
+      yield token === ";" ? [code, index] : [code];
+    }
+  }
+}
+
+function oneLineOf(text: string): string {
+  const lexer = new Lexer();
+  const oneLine = new StringBuilder();
+  for (const [at, line] of text.split("\n").entries()) {
+    if (at > 0) oneLine.add(lexer.state === "code" || lexer.state === "comment" ? " " : "\\n");
+    for (const [code] of lexer.parts(line)) oneLine.add(code);
+  }
+  return oneLine.build();
+}
+
 /** Splits lines into statements at semicolons outside strings, quoted identifiers and comments. */
 export class CypherStatementSplitter {
-  #state: LexerState = "code";
-  #text = "";
-  #oneLine = "";
-  /** Whether `#oneLine` has more than blanks. Testing it at each line would be quadratic. */
+  readonly #lexer = new Lexer();
+  /** The only copy of the pending input, so that one which is too long fits in a small heap. */
+  #text = new StringBuilder();
+  /** Whether `#text` has more than blanks and comments. */
   #hasCode = false;
-  /** The lines of a `:param` command whose brackets are still open. */
-  #command: { readonly lines: string[]; depth: number } | undefined;
+  /** Set in a command. That of `:param` continues while its brackets are open. */
+  #command: { readonly hasBrackets: boolean; depth: number } | undefined;
   #begin = 1;
   #line = 0;
 
   /** True while a statement is incomplete. */
   get isOpen(): boolean {
-    return this.#hasCode || this.#state !== "code" || this.#command !== undefined;
+    return this.#hasCode || this.#lexer.state !== "code" || this.#command !== undefined;
   }
 
   /** The incomplete statement, for tab completion. */
   get open(): string {
-    return this.#oneLine;
+    return this.#command ? "" : oneLineOf(this.#text.build());
+  }
+
+  /** The first line and the size of the incomplete input. */
+  get pending(): { readonly line: number; readonly chars: number } {
+    return { line: this.#begin, chars: this.#text.length };
   }
 
   /** @returns the statements and commands that this line completes */
   push(line: string): readonly ShellInput[] {
     this.#line += 1;
     if (!this.isOpen) {
-      this.#restart();
+      this.clear();
       // `:auto` asks for an autocommit transaction, which a statement has anyway.
       line = line.replace(/^\s*:auto\s/, "");
-      if (/^\s*:/.test(line)) this.#command = { lines: [], depth: 0 };
+      if (/^\s*:/.test(line))
+        this.#command = { hasBrackets: /^\s*:params?\s+(\{|\S+\s*=>)/.test(line), depth: 0 };
     }
     if (this.#command !== undefined) {
-      const { lines } = this.#command;
-      if (/^\s*:params?\s+(\{|\S+\s*=>)/.test(lines[0] ?? line))
-        this.#command.depth += depthOf(line);
-      lines.push(line);
+      if (this.#command.hasBrackets) this.#command.depth += depthOf(line);
+      this.#text.add(`${line}\n`);
       return this.#command.depth > 0 ? [] : this.end();
     }
     const inputs: ShellInput[] = [];
-    let at = 0;
-    while (at < line.length) {
-      const token = this.#nextToken(line, at);
-      const end = token === undefined ? line.length : token.end;
-      this.#take(line.slice(at, end), token?.text ?? "");
-      at = end;
-      if (token?.text === ";" && this.#state === "code") inputs.push(...this.end());
+    let start = 0;
+    for (const [code, semicolonAt] of this.#lexer.parts(line)) {
+      this.#hasCode ||= /\S/.test(code);
+      if (semicolonAt === undefined) continue;
+      this.#text.add(line.slice(start, semicolonAt));
+      start = semicolonAt + 1;
+      inputs.push(...this.end());
     }
-    this.#text += "\n";
-    this.#oneLine += this.#state === "code" || this.#state === "comment" ? " " : "\\n";
+    this.#text.add(`${line.slice(start)}\n`);
     return inputs;
   }
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly ShellInput[] {
-    const lines = this.#command?.lines;
-    const oneLine = (lines?.join(" ") ?? this.#oneLine).trim();
-    const input = {
-      kind: lines === undefined ? "statement" : "command",
-      text: lines?.join("\n").trim() ?? this.#text.trimEnd(),
-      oneLine,
-      line: this.#begin,
-    } as const;
-    this.#restart();
-    return oneLine === "" ? [] : [input];
+    const [text, line, isCommand] = [this.#text.build(), this.#begin, this.#command !== undefined];
+    this.clear();
+    const oneLine = (isCommand ? text.replaceAll("\n", " ") : oneLineOf(text)).trim();
+    if (oneLine === "") return [];
+    if (isCommand) return [{ kind: "command", text: text.trim(), oneLine, line }];
+    return [{ kind: "statement", text: text.trimEnd(), oneLine, line }];
   }
 
   /** Discards the incomplete statement. */
   clear(): void {
-    this.#restart();
-  }
-
-  #restart(): void {
-    this.#state = "code";
-    this.#text = "";
-    this.#oneLine = "";
+    this.#lexer.state = "code";
+    this.#text = new StringBuilder();
     this.#hasCode = false;
     this.#command = undefined;
     this.#begin = Math.max(1, this.#line);
-  }
-
-  #nextToken(line: string, at: number) {
-    const tokens = TOKENS[this.#state];
-    tokens.lastIndex = at;
-    const found = tokens.exec(line);
-    return found === null ? undefined : { text: found[0], end: tokens.lastIndex };
-  }
-
-  /**
-   * Appends `part` to the pending statement and updates the lexer state.
-   * @param token - the token that ends `part`
-   */
-  #take(part: string, token: string): void {
-    const before = this.#state;
-    const isComment = token.startsWith("/*") || token.startsWith("//");
-    const isEnd = token === ";" && before === "code";
-    this.#text += isEnd ? part.slice(0, -1) : part;
-    if (before === "code") {
-      const isDropped = isComment || isEnd;
-      const code = isDropped ? part.slice(0, part.length - token.length) : part;
-      this.#oneLine += code;
-      this.#hasCode ||= /\S/.test(code);
-      if (token === "/*") this.#state = "comment";
-      else if (token === "'" || token === '"' || token === "`") this.#state = token;
-    } else if (before === "comment") {
-      if (token === "*/") this.#state = "code";
-    } else {
-      this.#oneLine += part;
-      if (token === before) this.#state = "code";
-    }
   }
 }
 

@@ -17,10 +17,12 @@ import type { ImportRun } from "../import/import-run.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import { readCypherScript, type ScriptStatement, type ScriptStep } from "./cypher-script.js";
 import { ExpectedEntities, type Growth } from "./expected-entities.js";
+import { missedRows } from "./missed-rows.js";
 
 /** Statements that are cheap to repeat and need no commit of their own, unlike schema commands. */
 const GROUPABLE = /^(CREATE\s*\(|(MERGE|MATCH)\b)/i;
 const GROUP_CHARS = 64 * 1024;
+const MISSED_NOTES_MAX = 10;
 
 /** How far a transaction has come. */
 interface Progress {
@@ -83,6 +85,7 @@ class ScriptRunner {
   readonly #marker: string;
   #parameters: JsonObject = {};
   #stored = START;
+  #missed = 0;
   #growth: Growth = { nodes: 0, relationships: 0 };
   /** What the interrupted import has written, until that has been verified. */
   #expected: ExpectedEntities | undefined;
@@ -161,7 +164,7 @@ class ScriptRunner {
     const failed: Progress = { at: statements[0] as ScriptStatement, isCommit: false };
     try {
       if (run.options.dryRun) await this.#explain(statements, failed);
-      else this.#count(await this.#commit(statements, to, failed));
+      else this.#count(statements, await this.#commit(statements, to, failed));
     } catch (error) {
       if (!isStatementError(error)) throw error;
       if (!isExplicit && statements.length > 1) {
@@ -238,11 +241,12 @@ class ScriptRunner {
    * or one that fits in a command only as a creation batch.
    * @returns the refusal, if the statement has written nothing
    */
-  async #runWithoutCheckpoint({ text }: ScriptStatement): Promise<DatabaseError | undefined> {
+  async #runWithoutCheckpoint(statement: ScriptStatement): Promise<DatabaseError | undefined> {
+    const request = { text: statement.text, parameters: this.#parameters };
     await this.#store(this.#stored, true);
     this.#run.mayHaveWritten = true;
     try {
-      this.#count([await this.#run.database.autocommit({ text, parameters: this.#parameters })]);
+      this.#count([statement], [await this.#run.database.autocommit(request)]);
       return undefined;
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
@@ -261,9 +265,17 @@ class ScriptRunner {
     );
   }
 
-  #count(all: readonly Counters[]): void {
+  #count(statements: readonly ScriptStatement[], all: readonly Counters[]): void {
     this.#growth = all.reduce(grown, this.#growth);
-    for (const counters of all) {
+    for (const [at, counters] of all.entries()) {
+      const { file, line, oneLine } = statements[at] as ScriptStatement;
+      const missed = missedRows(oneLine, this.#parameters, counters);
+      if (missed !== undefined)
+        this.#run.warn(
+          ++this.#missed > MISSED_NOTES_MAX
+            ? `${file}: further statements have missed rows too`
+            : `${file}: line ${line} created ${missed}`,
+        );
       this.#run.nodes.created += counters.nodesCreated ?? 0;
       this.#run.relationships.created += counters.relationshipsCreated ?? 0;
       this.#run.schema += (counters.indexesAdded ?? 0) + (counters.constraintsAdded ?? 0);

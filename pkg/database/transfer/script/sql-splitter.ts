@@ -1,3 +1,5 @@
+import { StringBuilder } from "../../../base/string-builder.js";
+
 /** The opening and closing delimiters of strings, quoted identifiers and comments. */
 const ENDS: readonly (readonly [begin: RegExp, end: RegExp])[] = [
   [/^'/, /'/g],
@@ -13,7 +15,7 @@ const BEGINS = /(?<![\w$])[eE]'|['"`;]|\/\*|--[^\r]*|(?<![\w$])\$(?:[\p{L}_][\p{
  * Splits lines into SQL statements at semicolons outside strings, quoted identifiers and comments.
  */
 export class SqlStatementSplitter {
-  #text = "";
+  #text = new StringBuilder();
   /** Whether the text has more than blanks and line comments. Testing the text would be quadratic. */
   #hasCode = false;
   #begin = 1;
@@ -59,21 +61,23 @@ export class SqlStatementSplitter {
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
   end(): readonly SqlStatement[] {
-    const statements = this.#hasCode ? [{ text: this.#text.trimEnd(), line: this.#begin }] : [];
+    const statements = this.#hasCode
+      ? [{ text: this.#text.build().trimEnd(), line: this.#begin }]
+      : [];
     this.clear();
     return statements;
   }
 
   /** Discards the incomplete statement. */
   clear(): void {
-    this.#text = "";
+    this.#text = new StringBuilder();
     this.#hasCode = false;
     this.#end = undefined;
     this.#begin = Math.max(1, this.#line);
   }
 
   #append(part: string): void {
-    this.#text += part;
+    this.#text.add(part);
     this.#hasCode ||= /\S/.test(part.replace(/--[^\r\n]*/g, ""));
   }
 }
