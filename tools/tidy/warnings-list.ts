@@ -185,6 +185,10 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "which resemble rows": "The field is read as RFC 4180 defines it.",
   "changes from ${describeType(old)}": AS_WRITTEN,
   "is imported as string, but": AS_WRITTEN,
+  "are in quotes, and stay strings": AS_WRITTEN,
+  "look like lists in brackets": AS_WRITTEN,
+  "have missed rows too": "The statements run as the script has them, as in Neo4j.",
+  "it has no records": "The file holds an empty array, so nothing is omitted.",
   "adds a relationship between nodes": AS_WRITTEN,
   "because their types differ": "The common type holds every value of each file.",
   "which are read as null": "The other values are not text, so the markers are no values.",
@@ -328,7 +332,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "ignored the unknown fields": "--ignore-extra-columns.",
   "this format omits the": "The user chose a format that holds only a graph, or only tables.",
   "this format omits indexes": "The user chose a format without a schema.",
-  "so it cannot be imported": "The user's --query returns such values, and all are written.",
+  "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
 const FILES = "A response can precede the replication of the application's files.";

@@ -5,7 +5,7 @@ export type Format = (typeof FORMATS)[number];
 
 export const EXISTING_POLICIES = ["keep", "update", "replace", "fail"] as const;
 
-/** CSV files with one header. */
+/** CSV files with one header, or, for the graph, files of JSON records. */
 export interface CsvFiles {
   /** With several files, the first holds the header. */
   readonly file: string | readonly string[];
@@ -32,7 +32,7 @@ export interface RelationshipFiles extends CsvFiles {
   readonly createEndpoints?: boolean | string | undefined;
 }
 
-/** A file, whose extension selects the format; or CSV files for the graph or for a table. */
+/** A file, whose extension selects the format; CSV files or JSON records for the graph; or CSV files for a table. */
 export type ImportSource =
   | string
   | {

@@ -118,12 +118,12 @@ function addFileGroups(command: Command, groups: FileGroup[]): void {
   command
     .option(
       "--nodes <[Label=]files>",
-      "CSV with nodes; repeatable; a header file may come first, before a comma",
+      "CSV or JSON records with nodes; repeatable; a header file may come first, before a comma",
       begin("nodes"),
     )
     .option(
       "--relationships <[TYPE=]files>",
-      "CSV with relationships; repeatable",
+      "CSV or JSON records with relationships; repeatable",
       begin("relationships"),
     )
     .option(

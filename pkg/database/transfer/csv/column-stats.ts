@@ -12,9 +12,9 @@ import { Spellings } from "./spellings.js";
 
 const DECIMALS: readonly Decimal[] = [".", ","];
 /** A postal code, a telephone number, and a product code that resembles an exponent. */
-const CODE = /^(-?0\d|\+\d+$|\d+[eE]\d+$)/;
+export const CODE = /^(-?0\d|\+\d+$|\d+[eE]\d+$)/;
 const DOUBLE_DIGITS = 17;
-const DATE = /^(\d{4}[-./]\d\d?[-./]\d\d?|\d\d?[-./]\d\d?[-./]\d{4})([ T]\d.*)?$/;
+export const DATE = /^(\d{4}[-./]\d\d?[-./]\d\d?|\d\d?[-./]\d\d?[-./]\d{4})([ T]\d.*)?$/;
 /** A column with this many more words than numbers is not looked at any further. */
 const WORDS_LEAD = 100;
 

@@ -7,18 +7,9 @@ import { TRANSFER_LIMITS } from "../limits.js";
 import type { CsvOptions } from "../options.js";
 import { meaningOf } from "./column-names.js";
 import { ColumnStats } from "./column-stats.js";
-import type { CsvTable } from "./csv-table.js";
 import { type Decimal, normalizeNumber } from "./numbers.js";
 import { unevenZeroIn } from "./spellings.js";
-
-interface Reading {
-  readonly type: "long" | "double" | "boolean" | "string";
-  readonly decimal: Decimal | undefined;
-}
-
-export interface SurveyedColumn extends Reading {
-  readonly stats: ColumnStats;
-}
+import type { Reading, SurveyedColumn, Table } from "./table.js";
 
 export interface OpenColumn {
   readonly at: number;
@@ -67,7 +58,7 @@ export function checkOverrides(options: CsvOptions, columns: readonly OpenColumn
 /** @returns the readings by the position of their column */
 export async function surveyColumns(
   run: ImportRun,
-  table: CsvTable,
+  table: Table,
   open: readonly OpenColumn[],
 ): Promise<ReadonlyMap<number, SurveyedColumn>> {
   const columns = open.map((column) => ({
@@ -143,7 +134,7 @@ function noteFloatIds({ name, stats }: Column, note: (text: string) => void): vo
 
 async function visitValues<C extends Column>(
   run: ImportRun,
-  table: CsvTable,
+  table: Table,
   columns: readonly C[],
   visit: (column: C, text: string, line: number) => void,
 ): Promise<void> {
@@ -194,7 +185,7 @@ export function ambiguousNumbers(path: string, losses: readonly Loss[]): Error {
 /** Finds the columns in which a number would merge two values, or drop a zero that may matter. */
 async function findLosses<C extends Column & Reading>(
   run: ImportRun,
-  table: CsvTable,
+  table: Table,
   columns: readonly C[],
 ): Promise<(C & Loss)[]> {
   const losses = new Map<C, string>();
@@ -230,7 +221,7 @@ const floatText = (number: string): string =>
   Object.is(Number(number), -0) ? "-0" : String(Number(number));
 
 /** Between comma delimiters, "1,2" may also be a list, unless the column is declared as a number. */
-function provenDecimal(stats: ColumnStats, { delimiter }: CsvTable): Decimal | undefined {
+function provenDecimal(stats: ColumnStats, { delimiter }: Table): Decimal | undefined {
   const [only, other] = stats.candidates;
   if (only === undefined || other !== undefined || !stats.hasFraction[only]) return undefined;
   return only === delimiter && !stats.isNumeric ? undefined : only;
@@ -247,7 +238,7 @@ interface DecisionContext {
 
 function decide(
   { name, stats, isInteger }: Column,
-  table: CsvTable,
+  table: Table,
   { given, common, usesGroups, note }: DecisionContext,
 ): Reading {
   const { candidates, example, hasFraction } = stats;

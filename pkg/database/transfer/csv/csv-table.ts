@@ -8,16 +8,9 @@ import { COMMENT, detectEdgeList } from "./edge-list.js";
 import { type Fields, headerNames, matchHeader } from "./header-line.js";
 import { type CsvLayout, detectLayout, readRecords, withoutLines } from "./layout.js";
 import { fromSpreadsheet } from "./spreadsheet.js";
-
-export interface CsvRow {
-  readonly file: string;
-  readonly line: number;
-  readonly fields: Fields;
-}
+import { type CsvRow, sampleRows, type Table } from "./table.js";
 
 const TOTAL = /^\s*((grand |sub)?totals?|sum)\W*$/i;
-
-const SAMPLE_ROWS = 500;
 
 /** What the target of the rows, or the program that wrote them, implies. Options override it. */
 export interface Conventions {
@@ -35,7 +28,7 @@ const hasValue = ({ fields }: CsvRecord): boolean =>
   fields.length === 1 ? fields[0] !== null : fields.some((field) => field?.trim());
 
 /** One or more CSV files under one header. */
-export class CsvTable {
+export class CsvTable implements Table {
   /** Empty for a column without a name. */
   readonly names: readonly string[];
   readonly path: string;
@@ -107,17 +100,14 @@ export class CsvTable {
     return /^[^\n]*\r\n/.test(start);
   }
 
-  /** The first rows that fit the header. */
-  sample(): readonly CsvRow[] {
-    const rows: CsvRow[] = [];
-    for (const row of this.rows()) if (rows.push(row) === SAMPLE_ROWS) break;
-    return rows.filter(({ fields }) => this.fits(fields));
+  itemsOf(_at: number, text: string, separator: string): readonly string[] {
+    return text.split(separator);
   }
 
   /** The first column whose values all stand in apostrophes, unless the quote is known; or -1. */
   singleQuotedColumn(): number {
     if (this.#run.options.quote !== undefined || this.#layout.quote !== '"') return -1;
-    const rows = this.sample();
+    const rows = sampleRows(this);
     const found = this.names.findIndex((_, at) => {
       const values = rows.flatMap(({ fields }) => fields[at] || []);
       return values.length > 0 && values.every((value) => /^'.*'$/s.test(value));
@@ -260,7 +250,6 @@ export class CsvTable {
     return !this.conventions.padShortRows || (length === 1 && this.names.length > 2);
   }
 
-  /** Whether `checkWidth` accepts the row. */
   fits(fields: Fields): boolean {
     return (
       !this.#isShort(fields) &&

@@ -3,9 +3,9 @@ import { sh } from "../../../base/shell.js";
 import { inputError, shown } from "../errors.js";
 import type { EntityKind } from "../import/graph-input.js";
 import type { NodeFiles, RelationshipFiles } from "../options.js";
-import type { CsvTable } from "./csv-table.js";
 import { findColumn, type GraphHeader, type HeaderColumn, type Role } from "./graph-header.js";
 import { looseName } from "./header-line.js";
+import { sampleRows, type Table } from "./table.js";
 
 export interface GraphColumns {
   readonly kinds: readonly EntityKind[];
@@ -32,7 +32,7 @@ const ENDPOINT_NAMES = {
  * @param keyProperty - the declared key of the nodes, which is their id if they have no other
  */
 export function assignColumns(
-  table: CsvTable,
+  table: Table,
   { columns, style }: GraphHeader,
   spec: NodeFiles & RelationshipFiles,
   kind: EntityKind | undefined,
@@ -67,7 +67,7 @@ export function assignColumns(
 }
 
 function relationshipColumns(
-  table: CsvTable,
+  table: Table,
   columns: readonly HeaderColumn[],
   spec: RelationshipFiles,
   kind: EntityKind | undefined,
@@ -123,14 +123,14 @@ function relationshipColumns(
 }
 
 /** `DIRECTED` is also a relationship type, between people and films, but Gephi never writes capitals. */
-function isDirection(table: CsvTable, { at }: HeaderColumn, start: HeaderColumn): boolean {
-  const values = table.sample().flatMap(({ fields }) => fields[at]?.trim() || []);
+function isDirection(table: Table, { at }: HeaderColumn, start: HeaderColumn): boolean {
+  const values = sampleRows(table).flatMap(({ fields }) => fields[at]?.trim() || []);
   if (!values.every((value) => /^((un)?directed|mixed|mutual)$/i.test(value))) return false;
   const isGephi = looseName(start.name) === "source";
   return values.some((value) => /^un/i.test(value) || (isGephi && value !== value.toUpperCase()));
 }
 
-function finders(table: CsvTable, columns: readonly HeaderColumn[], spec: RelationshipFiles) {
+function finders(table: Table, columns: readonly HeaderColumn[], spec: RelationshipFiles) {
   const withRole = (role: Role) => columns.find((one) => one.role === role);
   const fail = (message: string, hint: string) => inputError(table.path, message, hint);
   const named = (name: string, flag: string): HeaderColumn => {

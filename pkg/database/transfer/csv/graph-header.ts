@@ -1,7 +1,7 @@
 /** Assigns a role to each column of a CSV file with nodes or relationships. */
 import { inputError, shown } from "../errors.js";
 import { type TextType, textTypeNamed } from "../typed-text.js";
-import type { CsvTable } from "./csv-table.js";
+import type { Table } from "./table.js";
 
 const ROLES = ["ID", "LABEL", "START_ID", "END_ID", "TYPE", "IGNORE"] as const;
 export type Role = (typeof ROLES)[number];
@@ -41,7 +41,8 @@ const APOC = {
 const GREMLIN = { "~id": "ID", "~label": "LABEL", "~from": "START_ID", "~to": "END_ID" } as const;
 
 /** @param needsId - the file may hold nodes, and no option names their id column */
-export function parseGraphHeader({ names: given, path }: CsvTable, needsId: boolean): GraphHeader {
+export function parseGraphHeader(table: Table, needsId: boolean): GraphHeader {
+  const { names: given, path } = table;
   const names = given.map((name) =>
     name.replace(/^(_id|_start|_end):id$|^(_labels|_type):label$/, "$1$2"),
   );
@@ -80,9 +81,12 @@ export function parseGraphHeader({ names: given, path }: CsvTable, needsId: bool
     // APOC lists the properties of the nodes and those of the relationships separately.
     if (columns.some(isTwin) && !isApoc) throw fail(text, "occurs twice");
   }
-  if (isApoc) return { style: "APOC", isTyped: usesTypes, columns };
-  const style = has(/^~(id|from)$/) ? "Gremlin" : hasRoles ? "neo4j-admin" : "plain";
-  return { style, isTyped: hasRoles, columns };
+  const other = has(/^~(id|from)$/) ? "Gremlin" : hasRoles ? "neo4j-admin" : "plain";
+  const style = isApoc ? "APOC" : other;
+  if (!table.readingOf) return { style, isTyped: isApoc ? usesTypes : hasRoles, columns };
+  const typed = (one: HeaderColumn): HeaderColumn =>
+    table.isStructured?.(one.at) && !one.type ? { ...one, type: "json" } : one;
+  return { style, isTyped: false, columns: columns.map(typed) };
 }
 
 function parseColumn(

@@ -30,7 +30,7 @@ import {
 } from "../typed-text.js";
 import { meaningOf } from "./column-names.js";
 import type { ColumnStats } from "./column-stats.js";
-import { asNumbers, type OpenColumn, surveyColumns } from "./column-survey.js";
+import { asNumbers, type OpenColumn, overridesOf, surveyColumns } from "./column-survey.js";
 import { CsvTable } from "./csv-table.js";
 import { assignColumns, type GraphColumns } from "./graph-columns.js";
 import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.js";
@@ -38,6 +38,7 @@ import type { Fields } from "./header-line.js";
 import { NULL_MARKER, withoutPadding } from "./numbers.js";
 import { type Field, retypeFields } from "./stored-column.js";
 import { type Owners, StoredColumns } from "./stored-columns.js";
+import { type SurveyedColumn, sampleRows, type Table } from "./table.js";
 
 type Spec = NodeFiles & RelationshipFiles;
 
@@ -76,7 +77,7 @@ const OWN_ROLES = /^(:ID,:LABEL|:START_ID,:END_ID,:TYPE)(,|$)/;
 export class CsvGraphInput implements GraphInput {
   readonly kinds: readonly EntityKind[];
   readonly size: number;
-  readonly table: CsvTable;
+  readonly table: Table;
   readonly roles: GraphColumns;
   readonly spec: Spec;
   readonly labels: readonly string[];
@@ -98,10 +99,10 @@ export class CsvGraphInput implements GraphInput {
   /** Whether an endpoint column holds only integers and null markers, by its position. */
   readonly #isIntegerColumn = new Map<number, boolean>();
 
-  constructor(run: ImportRun, spec: Spec, kind: EntityKind | undefined) {
+  constructor(run: ImportRun, table: Table, spec: Spec, kind: EntityKind | undefined) {
     this.#run = run;
     this.spec = spec;
-    this.table = new CsvTable(run, spec, kind === "relationship");
+    this.table = table;
     this.#header = parseGraphHeader(this.table, kind !== "relationship" && spec.id === undefined);
     const keys = declaredKeys(run.options);
     const declared = keys.find(({ label }) => spec.labels?.includes(label))?.properties;
@@ -158,12 +159,13 @@ export class CsvGraphInput implements GraphInput {
       const stored = types && (types.some(isNumeric) ? "numbers" : "other");
       return { ...column, stored, isKey: this.#isInKey(column.name) };
     });
-    const surveyed = await surveyColumns(this.#run, this.table, open);
+    const surveyed = await this.#surveyColumns(open);
     const [common, other] = new Set([...surveyed.values()].flatMap((one) => one.decimal ?? []));
     this.properties = this.roles.properties.map((column) => {
       const { at, name, isList = false, dimensions, options } = column;
       const own = surveyed.get(at);
-      const separator = own?.decimal ?? decimal ?? (other === undefined ? common : undefined);
+      const given = (own ?? this.table.readingOf?.(at))?.decimal;
+      const separator = given ?? decimal ?? (other === undefined ? common : undefined);
       const onAssumedUtc = (zoned: string): void =>
         this.#note(
           name,
@@ -184,6 +186,26 @@ export class CsvGraphInput implements GraphInput {
       return { at, name, key, type, isList, dimensions, mayBeJson, style, stats, isStored, isKey };
     });
     for (const column of this.properties) this.#defineStored(column);
+  }
+
+  /** The format's own types apply unless a header or an option asks for another. */
+  async #surveyColumns(open: readonly OpenColumn[]): Promise<ReadonlyMap<number, SurveyedColumn>> {
+    const overrides = overridesOf(this.#run.options);
+    const given = new Map<number, SurveyedColumn>();
+    for (const { at, name, use, stored } of open) {
+      const reading = this.table.readingOf?.(at, use === "id");
+      const override = overrides.get(name);
+      const isOverridden =
+        override === "string" || (reading?.type === "string" && (override || use === "number"));
+      if (reading === undefined || isOverridden) continue;
+      given.set(at, reading);
+      if (reading.resembles === undefined || stored) continue;
+      const remedy =
+        reading.resembles === "numbers" ? asNumbers(name, ".") : "--header declares a type";
+      this.#note(name, `the ${reading.resembles} are in quotes, and stay strings; ${remedy}`);
+    }
+    const others = open.filter(({ at }) => !given.has(at));
+    return new Map([...given, ...(await surveyColumns(this.#run, this.table, others))]);
   }
 
   #isInKey(name: string): boolean {
@@ -287,6 +309,7 @@ export class CsvGraphInput implements GraphInput {
   #applyConventions(): void {
     const { table } = this;
     const { style, columns } = this.#header;
+    if (!(table instanceof CsvTable)) return;
     const isOwn =
       OWN_ROLES.test(table.names.join()) &&
       columns.every(({ role, type }) => role ?? type) &&
@@ -342,7 +365,7 @@ export class CsvGraphInput implements GraphInput {
     }
     const separator = this.#header.style === "APOC" ? ":" : this.#arrayDelimiter;
     const own = columns
-      .flatMap(({ at }) => fields[at]?.split(separator) ?? [])
+      .flatMap(({ at }) => (fields[at] ? this.table.itemsOf(at, fields[at], separator) : []))
       .map((one) => one.trim());
     const names = own.length === 0 ? this.labels : [...this.labels, ...own.filter(Boolean)];
     return { kind: "node", names };
@@ -384,8 +407,7 @@ export class CsvGraphInput implements GraphInput {
   #holdsIntegers(at: number, { hasStringIds }: IdGroup): boolean {
     if (!this.#isIntegerColumn.has(at)) {
       const valuesOf = (column: number) =>
-        this.table
-          .sample()
+        sampleRows(this.table)
           .flatMap(({ fields }) => fields[column]?.trim() || [])
           .filter((text) => !NULL_MARKER.test(text));
       const own = valuesOf(at);
@@ -442,7 +464,7 @@ export class CsvGraphInput implements GraphInput {
 
   #parse(
     text: string,
-    { name, type, isList, dimensions, mayBeJson, style }: PropertyColumn,
+    { at, name, type, isList, dimensions, mayBeJson, style }: PropertyColumn,
   ): JsonValue {
     const json = mayBeJson ? parseApocCell(text) : undefined;
     if (json !== undefined) {
@@ -453,7 +475,13 @@ export class CsvGraphInput implements GraphInput {
       this.#note(name, `${shown(text)} is read as true, although neo4j-admin reads it as false`);
     if (!isList) return parseText(text, type, style);
     if (text === "") return null;
-    const items = text.split(this.#arrayDelimiter).map((item) => parseText(item, type, style));
+    if (/^\s*\[.*\]\s*$/s.test(text) && !this.table.isStructured?.(at))
+      this.#note(
+        name,
+        `the values look like lists in brackets, but the brackets are kept; write a${this.#arrayDelimiter}b, or JSON under the type json`,
+      );
+    const texts = this.table.itemsOf(at, text, this.#arrayDelimiter);
+    const items = texts.map((item) => parseText(item, type, style));
     if (items.length !== (dimensions ?? items.length))
       throw new RecordError(`the vector has ${items.length} of ${dimensions} dimensions`);
     if (!items.includes(null)) return items;

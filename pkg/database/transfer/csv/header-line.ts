@@ -24,7 +24,7 @@ export type HeaderMatch =
   /** `order` holds the position of each name in the line. */
   | { readonly kind: "reordered"; readonly order: readonly number[] };
 
-const withoutType = (name: string): string =>
+export const withoutType = (name: string): string =>
   looseName(name.replace(/(?<=.):.*/s, "").replace(/^:/, ""));
 
 /** Compares the first line of a file with the names of the columns. */

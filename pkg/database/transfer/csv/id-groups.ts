@@ -9,11 +9,11 @@ import { declaredKeys, valueText } from "../import/entity-key.js";
 import { type NodeProbe, prefixOf } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
 import { cypherName } from "../quoting.js";
-import type { CsvTable } from "./csv-table.js";
 import type { HeaderColumn } from "./graph-header.js";
 import type { CsvGraphInput, IdGroup } from "./graph-input.js";
 import { looseName } from "./header-line.js";
 import { withoutPadding } from "./numbers.js";
+import type { Table } from "./table.js";
 
 interface SampledNode {
   readonly id: string;
@@ -91,7 +91,7 @@ export class IdGroups {
    * @throws TransferError if the evidence points to several groups
    */
   async find(
-    table: CsvTable,
+    table: Table,
     { at, role }: HeaderColumn,
     flag: string,
     probe: NodeProbe,
@@ -220,7 +220,7 @@ function namedLikeId(label: string, names: readonly string[]): string | undefine
   return like("id") ?? like(`${label}id`);
 }
 
-function firstValues(table: CsvTable, at: number): readonly string[] {
+function firstValues(table: Table, at: number): readonly string[] {
   const values = new Set<string>();
   let rows = 0;
   for (const { fields } of table.rows()) {
@@ -231,7 +231,7 @@ function firstValues(table: CsvTable, at: number): readonly string[] {
   return [...values].filter(Boolean);
 }
 
-function containsAll(table: CsvTable, at: number, values: readonly string[]): boolean {
+function containsAll(table: Table, at: number, values: readonly string[]): boolean {
   const missing = new Set(values);
   for (const { fields } of table.rows())
     if (missing.delete(fields[at]?.trim() ?? "") && missing.size === 0) return true;

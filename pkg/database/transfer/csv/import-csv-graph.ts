@@ -9,11 +9,13 @@ import { KeySet } from "../key-set.js";
 import type { NodeFiles, RelationshipFiles } from "../options.js";
 import { type TextType, typeName } from "../typed-text.js";
 import { ambiguousNumbers, checkOverrides, lostZero, overridesOf } from "./column-survey.js";
+import { CsvTable } from "./csv-table.js";
 import { EndpointInput } from "./endpoint-input.js";
 import type { HeaderColumn } from "./graph-header.js";
 import { CsvGraphInput, type IdGroup, type PropertyColumn } from "./graph-input.js";
 import { looseName } from "./header-line.js";
 import { IdGroups } from "./id-groups.js";
+import { holdsJson, JsonTable } from "./json-table.js";
 import { unevenZeroIn } from "./spellings.js";
 
 /** @param specs - each with its kind; undefined if the header decides */
@@ -21,7 +23,15 @@ export async function importCsvGraph(
   run: ImportRun,
   specs: readonly (readonly [EntityKind | undefined, NodeFiles & RelationshipFiles])[],
 ): Promise<void> {
-  const inputs = specs.map(([kind, spec]) => new CsvGraphInput(run, spec, kind));
+  const inputs: CsvGraphInput[] = [];
+  for (const [kind, spec] of specs) {
+    const table =
+      kind && holdsJson(run, spec)
+        ? await JsonTable.open(run, spec)
+        : new CsvTable(run, spec, kind === "relationship");
+    if (table !== undefined) inputs.push(new CsvGraphInput(run, table, spec, kind));
+    else run.warn(`${[spec.file].flat().join()}: it has no records`);
+  }
   checkOverrides(
     run.options,
     inputs.flatMap(({ open, untyped }) => [

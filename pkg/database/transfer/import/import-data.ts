@@ -1,4 +1,5 @@
 import { importCsvGraph } from "../csv/import-csv-graph.js";
+import { holdsJson } from "../csv/json-table.js";
 import { TransferError, usageError } from "../errors.js";
 import { formatOf, rejectOptions } from "../file-format.js";
 import {
@@ -16,22 +17,20 @@ import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.js";
 import { type ImportDeps, ImportRun } from "./import-run.js";
 import { JsonlInput } from "./jsonl-input.js";
 
-const CSV = [
+const CSV_LAYOUT = [
   "delimiter",
   "quote",
-  "column",
   "padShortRows",
   "emptyRows",
   "repeatedHeaders",
-  "decimal",
-  "dateOrder",
-  "null",
   "skipLines",
   "spreadsheet",
 ] as const;
+const CSV = [...CSV_LAYOUT, "column", "decimal", "dateOrder", "null"] as const;
 const GRAPH_CSV = ["arrayDelimiter", "idType"] as const;
 const GRAPH = ["existing", "idPrefix", "key"] as const;
-const DUMP = ["only", "restart", "resume", "allowIncomplete"] as const;
+const PARTS = ["only", "restart", "resume"] as const;
+const DUMP = [...PARTS, "allowIncomplete"] as const;
 const CHOICES = {
   existing: EXISTING_POLICIES,
   only: ["graph", "tables"],
@@ -151,14 +150,23 @@ function importJsonl(run: ImportRun, path: string): Promise<void> {
 
 function importCsv(run: ImportRun, source: Exclude<ImportSource, string>): Promise<void> {
   const { options } = run;
-  if ((options.format ?? "csv") !== "csv") rejectOptions(options, ["format"], "CSV files");
+  if (!["csv", "jsonl", "apoc"].includes(options.format ?? "csv"))
+    rejectOptions(options, ["format"], "CSV files and JSON records");
   if ("table" in source) {
+    if (holdsJson(run, source))
+      throw usageError(
+        "--table reads CSV, not JSON",
+        "write CSV, as with pandas' to_csv or jq's @csv, or import the records with --nodes",
+      );
     rejectOptions(options, ["idPrefix", ...GRAPH_CSV, "only", "allowIncomplete"], "a table");
     if (options.key !== undefined) rejectOptions(options, ["append"], "a table with --key");
     return importCsvTable(run, source.table, source);
   }
-  rejectOptions(options, DUMP, "CSV files for the graph");
   const { nodes = [], relationships = [] } = source;
+  const areJson = [...nodes, ...relationships].map((spec) => holdsJson(run, spec));
+  rejectOptions(options, areJson.includes(true) ? PARTS : DUMP, "--nodes and --relationships");
+  if (areJson.length > 0 && !areJson.includes(false))
+    rejectOptions(options, CSV_LAYOUT, "JSON records");
   if (nodes.length + relationships.length === 0)
     throw usageError(
       "there is nothing to import",

@@ -1,5 +1,6 @@
 /** Reads the lossless format and APOC's JSON Lines. */
 import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { sh } from "../../../base/shell.js";
 import { ValueError } from "../../../storage/values/error.js";
 import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.js";
 import { incompleteError, inputError, RecordError, shown } from "../errors.js";
@@ -20,6 +21,7 @@ import {
   toBadRow,
 } from "./graph-input.js";
 import type { ImportRun } from "./import-run.js";
+import { firstRecord, parseObject } from "./json-records.js";
 import { restoreProperties } from "./untyped-values.js";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -50,8 +52,9 @@ export class JsonlInput implements GraphInput {
     this.#run = run;
     this.#file = file;
     this.size = file.size;
+    checkNotRecords(file);
     const [[, first] = [0, ""]] = this.#lines();
-    if (/^\[|^\{\s*$|^\{\s*"nodes"\s*:/.test(first))
+    if (/^\[|^\{\s*$/.test(first))
       throw inputError(
         file.path,
         "it is one JSON document, not one node or relationship per line",
@@ -111,7 +114,7 @@ export class JsonlInput implements GraphInput {
       let type: unknown = typeOfLine(text);
       if (type !== kind && SKIPPABLE.includes(type)) continue;
       try {
-        const fields = parseLine(this.isLossless ? text : withTypedNumbers(text));
+        const fields = parseObject(this.isLossless ? text : withTypedNumbers(text));
         type = fields.type;
         if (type === kind) yield { file, line, chars: text.length, put: this.#put(fields), retype };
         else if (type === "schema" || type === "index")
@@ -189,23 +192,25 @@ export class JsonlInput implements GraphInput {
   }
 }
 
+/** Other JSON would be nothing but bad rows. */
+function checkNotRecords(file: InputFile): void {
+  const [start = ""] = file.checkedText();
+  const hasEntities = /(^\s*\{|\n\{)\s*"type"\s*:\s*"(node|relationship|header)"/.test(start);
+  const record = hasEntities ? undefined : firstRecord(file);
+  if (record === undefined || [...ENTITY_KINDS, ...OTHER_LINES].includes(record.type)) return;
+  throw inputError(
+    file.path,
+    "its JSON records do not say whether they are nodes or relationships",
+    `pass ${sh`--nodes Label=${file.path}`} or ${sh`--relationships TYPE=${file.path}`}`,
+  );
+}
+
 const isRow = (values: unknown): values is readonly (string | null)[] =>
   Array.isArray(values) && values.every((one) => one === null || typeof one === "string");
 
-function parseLine(text: string): Fields {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(text);
-  } catch (error) {
-    throw new RecordError(`it is not JSON: ${(error as Error).message.slice(0, 100)}`);
-  }
-  if (isMap(parsed)) return parsed;
-  throw new RecordError("it is not a JSON object");
-}
-
 function parseOrEmpty(text: string): Fields {
   try {
-    return parseLine(text);
+    return parseObject(text);
   } catch {
     return {};
   }

@@ -1,13 +1,9 @@
 import { basename } from "node:path";
 import { sh } from "../../../base/shell.js";
-import {
-  checkOverrides,
-  type OpenColumn,
-  type SurveyedColumn,
-  surveyColumns,
-} from "../csv/column-survey.js";
+import { checkOverrides, type OpenColumn, surveyColumns } from "../csv/column-survey.js";
 import { type Conventions, CsvTable } from "../csv/csv-table.js";
 import { NULL_MARKER, normalizeNumber } from "../csv/numbers.js";
+import type { SurveyedColumn } from "../csv/table.js";
 import type { SqlResult } from "../database.js";
 import { inputError, isRefusal, RecordError, shown, TransferError, usageError } from "../errors.js";
 import { importKey } from "../import/checkpoint.js";
