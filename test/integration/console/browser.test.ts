@@ -701,6 +701,12 @@ describe("the console in Chromium", requires("chromium"), () => {
     await runStatement(page, ":begin");
     await button(region(page, "Open transaction"), "Dismiss").click();
     await sees(page, "Transaction rolled back");
+    await runStatement(page, ":begin");
+    await sees(page, "Transaction begun");
+    await page.context().setOffline(true);
+    await runStatement(page, "RETURN 1");
+    await sees(page, "The transaction will not commit. The node may hold its locks");
+    await page.context().setOffline(false);
     await show(page, "Cluster");
     await sees(page, "1 of 1 healthy");
     expect(await button(page, "Verify now").count()).toBe(0);
