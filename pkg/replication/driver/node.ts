@@ -630,7 +630,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#gate?.stepped();
     if (view.isLeader !== before.isLeader) this.#archive?.leadershipChanged(view);
     this.#deps.mode.stepped();
-    this.#queue.advance();
+    if (this.#queue.size > 0) this.#queue.advance();
     this.#reads.release();
     const { listener, clock } = this.#deps;
     const leaderId = this.#leaderOf(view);

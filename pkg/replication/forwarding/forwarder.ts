@@ -434,7 +434,8 @@ function ownDeadline({ deadlineMs, routing }: PendingWrite): number | undefined 
 }
 
 function isEnding(write: PendingWrite, nowMs: number): boolean {
-  const isRefused = !write.isRetry && write.refusal?.code === "NO_LEADER";
+  const code = write.isRetry ? undefined : write.refusal?.code;
+  const isRefused = code === "NO_LEADER" || code === "NO_STANDBY";
   return isRefused && (ownDeadline(write) ?? Infinity) <= nowMs + REFUSAL_MS;
 }
 

@@ -35,10 +35,11 @@ const isForwarded = (write: Write): boolean => isCommand(write) && write.call ==
  * order. The node's limits of pending and of forwarded writes bound the queue.
  */
 export class WriteQueue {
+  /** The number of held writes. */
+  size = 0;
   readonly #stages: readonly Stage[];
   readonly #clock: Clock;
   readonly #append: (writes: readonly Write[]) => void;
-  #size = 0;
   /** No held write times out before this. */
   #dueMs = Number.POSITIVE_INFINITY;
 
@@ -54,7 +55,7 @@ export class WriteQueue {
 
   /** @param from - the number of conditions that the writes bypass */
   admit(writes: readonly Write[], from = 0): void {
-    if (this.#size > 0 && this.#clock.monotonicMs() >= this.#dueMs) this.expire();
+    if (this.size > 0 && this.#clock.monotonicMs() >= this.#dueMs) this.expire();
     let passing = writes;
     for (let at = from; at < this.#stages.length; at += 1) {
       const stage = this.#stages[at] as Stage;
@@ -64,12 +65,12 @@ export class WriteQueue {
       else if (stage.held.length > 0) passing = this.#take(stage).concat(passing);
     }
     if (passing.length > 0) this.#append(passing);
-    if (this.#size > 0) for (const stage of this.#stages) this.#await(stage);
+    if (this.size > 0) for (const stage of this.#stages) this.#await(stage);
   }
 
   /** Checks the deadlines and the conditions again. Called after each step of the core. */
   advance(): void {
-    if (this.#size > 0) this.admit([]);
+    if (this.size > 0) this.admit([]);
   }
 
   /**
@@ -99,7 +100,7 @@ export class WriteQueue {
       if (appliesTo(write)) {
         const untilMs = Math.min(limitMs, write.deadlineMs ?? limitMs);
         stage.held.push({ write, untilMs });
-        this.#size += 1;
+        this.size += 1;
         this.#dueMs = Math.min(this.#dueMs, untilMs);
       } else others.push(write);
     }
@@ -120,7 +121,7 @@ export class WriteQueue {
   #take(stage: Stage, matches: (held: Held) => boolean = () => true): Write[] {
     const taken = stage.held.filter(matches);
     stage.held = stage.held.filter((held) => !matches(held));
-    this.#size -= taken.length;
+    this.size -= taken.length;
     return taken.map(({ write }) => write);
   }
 }

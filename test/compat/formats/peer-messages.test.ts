@@ -387,6 +387,12 @@ it("forwarded writes keep their bytes", () => {
     forwardMessage,
     ({ payload }) => forwardedWrites(payload),
   );
+  expectFrames<number>(
+    "forward-deadlines",
+    { "with a deadline": 600 },
+    (holdMs) => forwardMessage([{ payload: bytes("a") }], undefined, holdMs),
+    ({ payload }) => payload.hold_ms,
+  );
   const { index } = position;
   expectFrames<Parameters<typeof encodeForwardResponse>[0]>(
     "forward-responses",
