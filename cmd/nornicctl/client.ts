@@ -1,8 +1,10 @@
+import { existsSync } from "node:fs";
 import { once, stringifyJson } from "../../pkg/base/index.js";
 import { messageOf } from "../../pkg/base/message-of.js";
 import { printable } from "../../pkg/base/printable.js";
 import { sh } from "../../pkg/base/shell.js";
 import { readText } from "../../pkg/config/read-text.js";
+import { FILES_DATA_DIR } from "../../pkg/data-dir/layout.js";
 import { isTransientCode } from "../../pkg/replication/errors.js";
 import {
   ADMIN_COMMANDS,
@@ -233,8 +235,10 @@ type Read<T> = (response: Response, endpoint: string) => Promise<T>;
 function namesLocalNode({ endpoint, dataDir, config }: ClientOptions, env: Environment): boolean {
   if (endpoint !== undefined) return false;
   if (dataDir !== undefined) return true;
-  const named = config ?? env.NORNICDB_SQLITE_FILE ?? env.NORNICDB_DATA_DIR ?? env.NORNICDB_CONFIG;
-  return named !== undefined && env.NORNICDB_ENDPOINT === undefined;
+  if (env.NORNICDB_ENDPOINT !== undefined) return false;
+  const { NORNICDB_SQLITE_FILE: file, NORNICDB_FILES: files } = env;
+  const named = config ?? file ?? files ?? env.NORNICDB_DATA_DIR ?? env.NORNICDB_CONFIG;
+  return named !== undefined || existsSync(FILES_DATA_DIR);
 }
 
 /** A bearer token cannot contain a colon, so a value with one is user:password. */
@@ -306,7 +310,7 @@ function unreachable(endpoint: string, reason: string, cause: unknown): Failure 
 }
 
 const UNREACHABLE_HINT =
-  "check that the node is running and that --endpoint is its HTTP address; for an application, set its NORNICDB_SQLITE_FILE, or give it NORNICDB_ADMIN_ADDR; nornicctl doctor";
+  "check that the node is running and that --endpoint is its HTTP address; for an application, set its NORNICDB_FILES or NORNICDB_SQLITE_FILE, or give it NORNICDB_ADMIN_ADDR; nornicctl doctor";
 const SOCKET_HINT =
   "start the application, and run this as its user; nornicd and programs that open their own node need --endpoint; nornicctl doctor";
 const CA_HINT = `pass the CA certificate with --ca-file or ${CA_FILE}`;

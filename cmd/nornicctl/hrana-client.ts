@@ -4,16 +4,28 @@ import { SOCKET_SCHEME } from "./endpoint.js";
 import { Failure } from "./failure.js";
 import type { Io } from "./io.js";
 
+export function requireNamedDatabase(client: Client, discovery: Json): void {
+  if (discovery.files_only !== true) return;
+  throw new Failure(
+    EXIT.failed,
+    "NO_SQL",
+    `${client.endpoint} replicates only listed files, and this command needs the database in NORNICDB_SQLITE_FILE`,
+    "open a listed database on the leader: nornic-replication run --once -- sqlite3 FILE",
+  );
+}
+
 /**
  * @param discovery - the document at `/` of the endpoint that `client` has reached
  * @returns a client of the node's Hrana listener; undefined unless it is a SQLite node
  */
 export function hranaClient(
   client: Client,
-  { hrana }: Json,
+  discovery: Json,
   options: ClientOptions,
   io: Io,
 ): Client | undefined {
+  const { hrana } = discovery;
+  requireNamedDatabase(client, discovery);
   if (hrana === undefined) return undefined;
   if (hrana === "/") return client;
   if (typeof hrana !== "string" || !URL.canParse(hrana)) {

@@ -36,9 +36,12 @@ export async function localEndpoint(
 }
 
 /** While such a node is stopped, whatever responds at the default address is another one. */
-function isApplicationElsewhere({ sqliteFile, admin, cluster }: Config, env: Io["env"]): boolean {
+function isApplicationElsewhere(
+  { sqliteFile, files, admin, cluster }: Config,
+  env: Io["env"],
+): boolean {
   return (
-    sqliteFile !== undefined &&
+    (sqliteFile ?? files) !== undefined &&
     env.NORNICDB_ENDPOINT === undefined &&
     admin?.address.port !== DEFAULT_PORT &&
     existsSync(join(cluster.dataDir, FILES.identity))

@@ -5,9 +5,9 @@ import type { SupervisorSettings } from "../../pkg/supervisor/core/state.js";
 
 export const HELP = `usage: nornic-replication run [options] -- COMMAND…
 
-Starts this machine's member of a replicated SQLite database, and then runs COMMAND, whose
-SQLite driver opens that database in place of NORNICDB_SQLITE_FILE. A command that
-fails or hangs is restarted. The member's settings are the usual NORNICDB_ variables.
+Starts this machine's member, and then runs COMMAND. The member replicates the paths in
+NORNICDB_FILES, and the database in NORNICDB_SQLITE_FILE; a standalone one needs neither. A command
+that fails or hangs is restarted. The member's settings are the usual NORNICDB_ variables.
 
   --instances one|all       run COMMAND only on the leader (default), or on every member
   --health-path PATH        COMMAND serves only while GET PATH on PORT succeeds
@@ -17,7 +17,7 @@ fails or hangs is restarted. The member's settings are the usual NORNICDB_ varia
   --once                    run COMMAND once through this machine's running member, and exit
                             with its status; for migrations and scripts
 
-  NORNICDB_SQLITE_FILE=./app.db nornic-replication run -- node app.js
+  NORNICDB_FILES=data nornic-replication run -- node app.js
 `;
 
 const OPTIONS = {

@@ -13,10 +13,10 @@ const LISTED_FILES_MAX = 5;
 export class InstanceFacts {
   readonly env: Readonly<Record<string, string>>;
   readonly #directory: string;
-  readonly #file: string;
+  readonly #file: string | undefined;
 
-  /** @param file - the replicated file */
-  constructor(directory: string, file: string) {
+  /** @param file - the named database */
+  constructor(directory: string, file: string | undefined) {
     this.env = { [RECORD_VARIABLE]: directory };
     this.#directory = directory;
     this.#file = file;
@@ -43,14 +43,18 @@ export class InstanceFacts {
   suspicion(isEnded: boolean): string | undefined {
     const others = this.#otherFiles();
     const mayOpen = others.length === 0 && (isEnded || this.has("driver"));
-    if (mayOpen || this.has("opened")) return undefined;
+    if (mayOpen || this.#isSettled) return undefined;
     const instead = others.length > 0 ? ` It has opened ${listOf(others)}.` : "";
     return `The application has not opened ${this.#file} with a replicated driver, so it replicates nothing.${instead} Set NORNICDB_SQLITE_FILE to the application's path, keep the driver out of its bundle, and do not overwrite NODE_OPTIONS`;
   }
 
-  /** None matters once the replicated file has been opened. */
+  /** No named database remains to be opened. */
+  get #isSettled(): boolean {
+    return this.#file === undefined || this.has("opened");
+  }
+
   #otherFiles(): OtherFile[] {
-    if (this.has("opened") || !existsSync(this.#directory)) return [];
+    if (this.#isSettled || !existsSync(this.#directory)) return [];
     const names = readdirSync(this.#directory).filter((name) => name.startsWith("other-"));
     return names.flatMap((name) => {
       try {

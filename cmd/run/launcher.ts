@@ -31,13 +31,13 @@ export class CommandLauncher implements Launcher {
   /** The latest one. */
   instance: CommandInstance | undefined;
   readonly #deps: LauncherDeps;
-  readonly #file: string;
+  readonly #file: string | undefined;
   /** The path was defective before the instance started, and not just waiting for an adoption. */
   #hadDefect = false;
 
   constructor(deps: LauncherDeps) {
     this.#deps = deps;
-    this.#file = deps.settings.definition.from ?? "";
+    this.#file = deps.settings.definition.from;
     reportStateProblems(deps.hosted.node.replicator, () =>
       problemIf("application_unreplicated", this.instance?.unreplicatedWrites),
     );
@@ -81,8 +81,8 @@ export class CommandLauncher implements Launcher {
   #defect(): Observation["defect"] {
     const cause = pathDefectIn(stateProblemsOf(this.#deps.hosted.node.replicator))?.cause;
     if (cause === undefined) return undefined;
-    const isDeleted =
-      !existsSync(this.#file) || !statSync(this.#file, { throwIfNoEntry: false })?.size;
+    const file = this.#file ?? "";
+    const isDeleted = !existsSync(file) || !statSync(file, { throwIfNoEntry: false })?.size;
     return { cause, isOfMember: this.#hadDefect || isDeleted };
   }
 

@@ -4,12 +4,18 @@ import { request } from "node:http";
 import { text } from "node:stream/consumers";
 import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
 
+export interface Synchronized {
+  /** How many files the member has set aside since it started. */
+  readonly setAsideCount: number;
+  /** The member that runs the application, if it is another one. */
+  readonly runsOn: string | null;
+}
+
 /**
  * Waits until the member's files and the log agree.
- * @returns how many files the member has set aside since it started
  * @throws Error with the node's reason
  */
-export async function synchronizeFiles(socketFile: string): Promise<number> {
+export async function synchronizeFiles(socketFile: string): Promise<Synchronized> {
   const socket = await connectLocal(socketFile);
   const options = {
     createConnection: () => socket,
@@ -22,7 +28,7 @@ export async function synchronizeFiles(socketFile: string): Promise<number> {
       .on("error", reject)
       .end("{}"),
   ).finally(() => socket.destroy());
-  const { setAsideCount, detail } = JSON.parse(body);
-  if (typeof setAsideCount === "number") return setAsideCount;
+  const { setAsideCount, runsOn, detail } = JSON.parse(body);
+  if (typeof setAsideCount === "number") return { setAsideCount, runsOn };
   throw new Error(String(detail));
 }

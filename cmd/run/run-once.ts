@@ -11,7 +11,7 @@ import {
 } from "../../pkg/wiring/sqlite/application-settings.js";
 import { EXIT } from "../exit-codes.js";
 import type { RunOptions } from "./command-line.js";
-import { synchronizeFiles } from "./once-files.js";
+import { type Synchronized, synchronizeFiles } from "./once-files.js";
 import { handleSignals } from "./signals.js";
 import { describeExit, startCommand } from "./start-command.js";
 
@@ -30,16 +30,21 @@ export async function runOnce(options: RunOptions, settings: ApplicationSettings
     return EXIT.unreachable;
   }
   if (settings.files.listed.length === 0) return runCommand(options, settings);
-  const synchronize = (outcome: string): Promise<number> =>
+  const synchronize = (outcome: string): Promise<Synchronized> =>
     synchronizeFiles(localSocket(settings.config)).catch((error: unknown) => {
       throw new Error(`${outcome}: ${messageOf(error)}`);
     });
-  const setAside = await synchronize("The command was not run");
+  const { setAsideCount, runsOn } = await synchronize("The command was not run");
+  if (runsOn)
+    writeStandardError(
+      `nornic-replication: The application runs on ${runsOn}. Run a command that writes listed files there, because this member sets such changes aside\n`,
+    );
   const status = await runCommand(options, settings);
-  if ((await synchronize("The command has run, but its files may not be replicated")) === setAside)
-    return status;
+  const after = await synchronize("The command has run, but its files may not be replicated");
+  if (after.setAsideCount === setAsideCount) return status;
+  const kept = settings.definition.from ? " Its writes to the named database stay." : "";
   writeStandardError(
-    "nornic-replication: The command has changed replicated files on a member that does not run the application, so they were set aside. Its writes to the database stay. To keep the files, see nornicctl files list --set-aside, and run nornicctl files publish SET\n",
+    `nornic-replication: The command has changed replicated files on a member that does not run the application, so they were set aside.${kept} To keep the files, see nornicctl files list --set-aside, and run nornicctl files publish SET\n`,
   );
   return status || EXIT.failed;
 }

@@ -56,6 +56,9 @@ export const FILES = {
   revertStage: "reverting.tmp",
 } as const;
 
+/** The default data directory of an application without a named database. */
+export const FILES_DATA_DIR = ".nornic";
+
 export const databaseFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, STORED_GRAPH.storeFile);
 

@@ -18,7 +18,8 @@ export interface FileSettings {
   readonly directory: string;
   readonly listed: readonly string[];
   readonly local: readonly string[];
-  readonly database: string;
+  /** The named database. */
+  readonly database?: string | undefined;
   readonly dataDir: string;
   readonly replicationDir: string;
   /** The node's configuration, secrets and backup. */
@@ -40,7 +41,7 @@ export class ListedPaths {
   readonly roots: readonly ListedPath[];
   readonly #local: readonly RegExp[];
   readonly #ownPaths: readonly string[];
-  readonly #database: string;
+  readonly #database: string | undefined;
   readonly #dataDir: string;
   readonly #replicationDir: string;
 
@@ -51,7 +52,7 @@ export class ListedPaths {
     this.roots = settings.listed.map((name) => ({ name, absolute: resolve(name) }));
     this.#local = settings.local.map((given) => localPattern(resolve(given)));
     this.#ownPaths = settings.ownPaths.map(resolve);
-    this.#database = resolve(settings.database);
+    this.#database = settings.database && resolve(settings.database);
     this.#dataDir = resolve(settings.dataDir);
     this.#replicationDir = resolve(settings.replicationDir);
     for (const root of this.roots) this.#check(root);
@@ -75,7 +76,9 @@ export class ListedPaths {
       names.some((name) => name === "node_modules" || name.startsWith(OWN_PREFIX)) ||
       // A listed path may be a mount point, where only root can read this directory.
       (root !== undefined && isInside(file, path.join(root.absolute, "lost+found"))) ||
-      (file.startsWith(database) && DATABASE_SUFFIX.test(file.slice(database.length))) ||
+      (database !== undefined &&
+        file.startsWith(database) &&
+        DATABASE_SUFFIX.test(file.slice(database.length))) ||
       this.#ownPaths.some((own) => isInside(file, own)) ||
       this.#isInNodeDirectory(file)
     );

@@ -22,9 +22,10 @@ open its node with { env: process.env }.
                        state machines; the graph runs active-active)
   --join N             run only node N, which joins the running Raft cluster
   --run                run your program as "nornic-replication run" does: only on the leader, and
-                       again after a failure; requires NORNICDB_SQLITE_FILE
+                       again after a failure; requires NORNICDB_FILES or NORNICDB_SQLITE_FILE
   --instances one|all  with --run: as the option of "run"
-  --data-dir DIR       default: ./data/cluster, ./data/pair, ./data/regions or ./data/single
+  --data-dir DIR       default: ./data/cluster, ./data/pair, ./data/regions or ./data/single;
+                       ./.nornic-cluster and so on if NORNICDB_FILES includes ./data
   --port PORT          the variable PORT of your program (default: 8080)
   --http-port PORT     HTTP, or the admin listener of your program (default: 7474)
   --cluster-port PORT  traffic between nodes (default: 7688)

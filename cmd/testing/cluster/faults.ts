@@ -9,7 +9,7 @@ import { type CommandLine, type Subcommand, UsageError } from "./command-line.js
 import { findNodes, type RemoteNode } from "./control.js";
 import { type Link, Links } from "./links.js";
 import { hasPrimaryRegion, isReady, type NodeStatus, probe, tableOf } from "./node-status.js";
-import { DATA_DIRS, WITNESS } from "./plan.js";
+import { DATA_DIRS, outsideListed, WITNESS } from "./plan.js";
 
 const POLL_MS = 200;
 const WAIT_MS_MAX = 60_000;
@@ -33,7 +33,8 @@ export async function runSubcommand(
 
 async function findCluster(given: string | undefined): Promise<string> {
   const found: string[] = [];
-  for (const dataDir of given === undefined ? Object.values(DATA_DIRS) : [given])
+  const defaults = Object.values(DATA_DIRS).flatMap((one) => [one, outsideListed(one)]);
+  for (const dataDir of given === undefined ? defaults : [given])
     if ((await findNodes(dataDir)).length > 0) found.push(dataDir);
   if (found.length > 1)
     throw new UsageError(

@@ -102,9 +102,19 @@ export async function planCluster(line: CommandLine, env: NodeJS.ProcessEnv): Pr
       environment,
     };
   });
-  const dataDir = path.resolve(flags["data-dir"] ?? DATA_DIRS[topology.mode]);
+  const dataDir = path.resolve(flags["data-dir"] ?? defaultDataDir(topology.mode, env));
   const isSupervised = flags.run === true;
   return { topology, dataDir, isSupervised, nodes: flags.join ? nodes.slice(-1) : nodes };
+}
+
+/** The replacement of a default that an application lists. No path with this prefix is replicated. */
+export const outsideListed = (dataDir: string): string => dataDir.replace("data/", ".nornic-");
+
+function defaultDataDir(mode: Mode, env: NodeJS.ProcessEnv): string {
+  const isListed = env.NORNICDB_FILES?.split(",").some(
+    (one) => one.trim() && !path.relative(one.trim(), DATA_DIRS[mode]).startsWith(".."),
+  );
+  return isListed ? outsideListed(DATA_DIRS[mode]) : DATA_DIRS[mode];
 }
 
 function commandOf({ flags, command }: CommandLine): readonly string[] {

@@ -77,7 +77,9 @@ export class FileService {
     this.#seeding = new Seeding({
       logger,
       memberCalls: replicator.memberCalls,
-      wasAdopted: isDatabase(database, statOf(database)) || existsSync(`${database}.original`),
+      wasAdopted:
+        database !== undefined &&
+        (isDatabase(database, statOf(database)) || existsSync(`${database}.original`)),
       supply: (roots) => this.#supply(roots),
     });
   }

@@ -47,7 +47,9 @@ export class UnlistedFiles {
     this.#paths = new ListedPaths(settings);
     this.#logger = logger;
     this.#directory = canonicalPath(settings.directory);
-    this.#databaseDirectory = path.dirname(canonicalPath(settings.database));
+    this.#databaseDirectory = settings.database
+      ? path.dirname(canonicalPath(settings.database))
+      : this.#directory;
     this.#store = path.join(replicatedFilesDirectory(settings), "unlisted.json");
     this.#found = readFindings(this.#store).filter(({ file }) => !this.#isCovered(file));
   }

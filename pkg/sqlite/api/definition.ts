@@ -10,6 +10,8 @@ export interface CheckedDefinition {
   readonly from: string | undefined;
   /** True if `from` is the file that the application opens through the drivers. */
   readonly isApplicationFile?: boolean;
+  /** The application has no named database, so the replica holds only its files. */
+  readonly hasOnlyFiles?: boolean;
   /** The launcher runs the application, and its file must stay as it is. */
   readonly isTrial?: boolean;
   /** The node belongs to `run`, and so does not share its output with the application. */

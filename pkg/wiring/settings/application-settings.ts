@@ -1,20 +1,38 @@
 import path from "node:path";
-import type { LoadedConfig } from "../../config/index.js";
-import { defaultDataDir } from "./default-data-dir.js";
+import type { Config, LoadedConfig } from "../../config/index.js";
+import {
+  type DefaultDataDir,
+  defaultDataDir,
+  defaultFilesDataDir,
+  hasFilesDataDir,
+} from "./default-data-dir.js";
 import { loadSettings, type SettingsSources } from "./load-settings.js";
 
 /**
- * Like `loadSettings`, for the node behind `sqlite_file`, whose data directory has another default.
+ * Like `loadSettings`, for an application's node, whose data directory has another default.
  * @param directory - against which relative paths are resolved
+ * @param isApplication - the node is an application's, even if no setting says so
  */
 export function loadApplicationSettings(
   sources: SettingsSources,
   directory: string = process.cwd(),
+  isApplication = false,
 ): LoadedConfig & { readonly dataDirRisk?: string | undefined } {
   const given = loadSettings(sources);
-  const { sqliteFile } = given.config;
-  if (sqliteFile === undefined || given.origins.get("data_dir")?.source !== "default") return given;
-  const { dataDir, risk } = defaultDataDir(path.resolve(directory, sqliteFile), directory);
-  const overrides = { ...sources.overrides, data_dir: dataDir };
-  return { ...loadSettings({ ...sources, overrides }), dataDirRisk: risk };
+  if (given.origins.get("data_dir")?.source !== "default") return given;
+  const found = defaultOf(given.config, directory, isApplication);
+  if (found === undefined) return given;
+  const overrides = { ...sources.overrides, data_dir: found.dataDir };
+  return { ...loadSettings({ ...sources, overrides }), dataDirRisk: found.risk };
+}
+
+function defaultOf(
+  { sqliteFile, files }: Config,
+  directory: string,
+  isApplication: boolean,
+): DefaultDataDir | undefined {
+  if (sqliteFile !== undefined)
+    return defaultDataDir(path.resolve(directory, sqliteFile), directory);
+  if (!isApplication && files === undefined && !hasFilesDataDir(directory)) return undefined;
+  return { dataDir: defaultFilesDataDir(files ?? [], directory) };
 }

@@ -1,9 +1,9 @@
-/** The data directory of an application's SQLite file, if `data_dir` is not set. */
+/** The data directory of an application, if `data_dir` is not set. */
 
 import { accessSync, constants, existsSync, lstatSync } from "node:fs";
 import path from "node:path";
 import { ConfigError, problemOf } from "../../config/index.js";
-import { sqliteFile } from "../../data-dir/layout.js";
+import { FILES, FILES_DATA_DIR, sqliteFile } from "../../data-dir/layout.js";
 import { canonicalPath } from "../../runtime/node/canonical-path.js";
 import { isMountPoint } from "../../runtime/node/volume.js";
 
@@ -40,6 +40,35 @@ export function defaultDataDir(file: string, directory: string): DefaultDataDir 
   if (isBeside || isInLocal) return { dataDir };
   const risk = `is not set, and a deployment that keeps only ${file} loses its data in ${dataDir}; set the variable to a directory on a volume`;
   return { dataDir, risk };
+}
+
+/**
+ * The default without a named database. An application may serve or empty a listed path, so a new
+ * directory is never inside one.
+ * @throws ConfigError if no directory can be created outside
+ */
+export function defaultFilesDataDir(listed: readonly string[], directory: string): string {
+  const real = canonicalPath(directory);
+  const local = path.join(real, FILES_DATA_DIR);
+  const used = [local, real + FILES_DATA_DIR].find((dataDir) =>
+    existsSync(sqliteFile({ dataDir })),
+  );
+  const outer = listed
+    .map((name) => canonicalPath(path.resolve(directory, name)))
+    .find((root) => local.startsWith(path.join(root, path.sep)));
+  if (used !== undefined || outer === undefined) return used ?? local;
+  const beside = outer + FILES_DATA_DIR;
+  if (outer !== path.dirname(outer) && (existsSync(beside) || canCreate(beside))) return beside;
+  const sentence = `is not set, and ${local} is inside the listed path ${outer}; set it to a directory outside`;
+  throw new ConfigError([problemOf("NORNICDB_DATA_DIR", sentence)]);
+}
+
+/** Whether `run` has kept a node here, and `./data` holds no other that a command could mean. */
+export function hasFilesDataDir(directory: string): boolean {
+  return (
+    existsSync(sqliteFile({ dataDir: path.join(directory, FILES_DATA_DIR) })) &&
+    !existsSync(path.join(directory, "data", FILES.lock))
+  );
 }
 
 function canCreate(directory: string): boolean {

@@ -25,16 +25,15 @@ export interface ApplicationSettings {
 }
 
 /**
- * The settings of the node behind `sqlite_file`, with absolute paths.
+ * The settings of an application's node, with absolute paths.
  * @throws ConfigError with every invalid setting
  */
 export function applicationSettings(
   env: Environment,
 ): ApplicationSettings & { readonly isLogLevelSet: boolean } {
-  const loaded = loadApplicationSettings({ env }, START_DIRECTORY);
+  const loaded = loadApplicationSettings({ env }, START_DIRECTORY, true);
   const { sqliteFile, dataDir } = loaded.config;
-  if (sqliteFile === undefined)
-    throw invalid("NORNICDB_SQLITE_FILE is not set: set it to the file that the application opens");
+  if (sqliteFile === undefined) checkWithoutDatabase(loaded.config);
   const warnings: Parameters<Logger["log"]>[] = [];
   const collector: Logger = { log: (...line) => void warnings.push(line), child: () => collector };
   if (loaded.dataDirRisk)
@@ -42,14 +41,15 @@ export function applicationSettings(
   // `toConfig` would report the log level as unused.
   const { NORNICDB_LOG_LEVEL: _level, ...others } = env;
   const sources = { env: others, settings: { data_dir: dataDir }, logger: collector };
-  const from = fromStartDirectory(sqliteFile);
+  const from = sqliteFile && fromStartDirectory(sqliteFile);
   const config = forNode(toConfig(sources, SQLITE_KIND));
   return {
     config,
     files: fileSettings(loaded, config, from),
     definition: {
       ...checkDefinition({ from }),
-      isApplicationFile: true,
+      isApplicationFile: from !== undefined,
+      hasOnlyFiles: from === undefined,
       isTrial: env.NORNIC_TRIAL === "1",
     },
     logger: loggerOf(loaded),
@@ -58,13 +58,24 @@ export function applicationSettings(
   };
 }
 
+function checkWithoutDatabase({ mode, files, hrana }: Config): void {
+  if (files === undefined && mode !== "standalone")
+    throw invalid(
+      "nothing would be replicated: list the application's data in NORNICDB_FILES, or name its database in NORNICDB_SQLITE_FILE. To find the paths, run it once in standalone mode, and then nornicctl doctor",
+    );
+  if (hrana !== undefined)
+    throw invalid(
+      "NORNICDB_HRANA_ADDR serves only the database in NORNICDB_SQLITE_FILE, which is not set: set that variable, or remove the address",
+    );
+}
+
 /** The variables of a process that uses the running node, and never starts one. */
 export function clientEnvironment({
   config,
   definition,
   files,
 }: Pick<ApplicationSettings, "config" | "definition" | "files">): Record<string, string> {
-  return clientVariables({ dataDir: config.dataDir, file: definition.from ?? "" }, files);
+  return clientVariables({ dataDir: config.dataDir, file: definition.from }, files);
 }
 
 /** Makes the directories absolute. A node warns of `sqliteFile` and `files`, which only this module uses. */

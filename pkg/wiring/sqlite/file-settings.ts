@@ -8,7 +8,7 @@ import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
 export function fileSettings(
   { values }: LoadedConfig,
   config: Config,
-  database: string,
+  database: string | undefined,
 ): FileSettings {
   // Every other setting whose name ends so holds a secret, a key or a certificate of the node.
   const secrets = Object.entries(values).flatMap(([name, value]) =>

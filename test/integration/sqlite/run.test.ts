@@ -155,7 +155,7 @@ it("returns the status of --once as a shell does", async () => {
   expect(missing.err).toContain("could not be started");
 });
 
-it("refuses invalid arguments, a missing file setting and a pair that can have two primaries", async () => {
+it("refuses invalid arguments, a cluster that replicates nothing and a pair that can have two primaries", async () => {
   const [pair] = await clusterEnvironments("ha_standby", {
     NORNICDB_CLUSTER_HA_PARTITION_POLICY: "availability",
   });
@@ -170,7 +170,13 @@ it("refuses invalid arguments, a missing file setting and a pair that can have t
     ["--health-path /up -- true", { PORT: undefined }, 64, "set the variable PORT"],
     ["--health-path up -- true", { PORT: "8080" }, 64, "such as /healthz"],
     ["--once --hang-timeout 1m -- true", {}, 64, "--once does not watch"],
-    ["-- true", { NORNICDB_SQLITE_FILE: undefined }, 78, "NORNICDB_SQLITE_FILE"],
+    ["-- true", { ...pair, NORNICDB_SQLITE_FILE: undefined }, 78, "NORNICDB_FILES"],
+    [
+      "-- true",
+      { NORNICDB_SQLITE_FILE: undefined, NORNICDB_HRANA_ADDR: "127.0.0.1:0" },
+      78,
+      "serves only",
+    ],
     ["-- true", pair, 78, "--instances all"],
   ] as const) {
     const run = machine.node([LAUNCHER, "run", ...args.split(" ").filter(Boolean)], settings);

@@ -8,6 +8,7 @@ import { copyForImport } from "../../../../pkg/wiring/sqlite/node/import-source.
 import { EXIT } from "../../../exit-codes.js";
 import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../../client.js";
 import { Failure, usageError } from "../../failure.js";
+import { requireNamedDatabase } from "../../hrana-client.js";
 import type { Io } from "../../io.js";
 import { bytesText, type CommandResult, table } from "../../output.js";
 import { show } from "../../response-fields.js";
@@ -24,7 +25,9 @@ export interface ImportOptions {
 }
 
 export async function requireSqlite(client: Client): Promise<void> {
-  if ("hrana" in (await client.json("/"))) return;
+  const discovery = await client.json("/");
+  requireNamedDatabase(client, discovery);
+  if ("hrana" in discovery) return;
   throw usageError(
     `${client.endpoint} is not a SQLite node`,
     "for a graph, use nornicctl import or export",

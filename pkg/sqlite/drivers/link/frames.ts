@@ -36,8 +36,12 @@ export const HELLO_ID = 0;
 export type ClientFrame = readonly [id: number, ...DriverCall];
 export type NodeFrame = readonly [id: number, response: Response] | "recall" | "probe";
 
-/** The application's path, absolute and relative to the data directory. */
-export function fileForms(paths: { readonly dataDir: string; readonly file: string }): string[] {
+/** The application's path, absolute and relative to the data directory; empty without a named database. */
+export function fileForms(paths: {
+  readonly dataDir: string;
+  readonly file: string | undefined;
+}): string[] {
+  if (paths.file === undefined) return [];
   const file = canonicalPath(paths.file);
   return [file, path.relative(canonicalPath(paths.dataDir), file)];
 }

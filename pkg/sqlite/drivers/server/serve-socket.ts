@@ -57,8 +57,8 @@ function checkHello({ version, file }: Hello, deps: SocketDeps): void {
       `the node in process ${process.pid} is of another release of nornic-replication: stop all processes of the application on this machine, and start them with one release`,
     );
   // Containers may mount the same volume at different paths.
-  if (!file.some((form, at) => form === deps.file[at]))
+  if (file.length > 0 && !file.some((form, at) => form === deps.file[at]))
     throw invalid(
-      `the node of this data directory replicates ${deps.file[0]}, not ${file[0]}: correct NORNICDB_SQLITE_FILE, or set another NORNICDB_DATA_DIR`,
+      `the node of this data directory replicates ${deps.file[0] ?? "only listed files"}, not ${file[0]}: correct NORNICDB_SQLITE_FILE, or set another NORNICDB_DATA_DIR`,
     );
 }

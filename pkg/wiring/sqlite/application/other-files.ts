@@ -57,7 +57,7 @@ function check(file: string): boolean {
   const last = warnings === WARNINGS_MAX ? ". No further file is reported" : "";
   if (warnings <= WARNINGS_MAX)
     writeStandardError(
-      `nornic-replication: Warning: ${file} was written, but is not replicated, so its data stays on this machine. If that is intended, list it in NORNICDB_LOCAL_FILES${last}\n`,
+      `nornic-replication: Warning: ${file} was written, but is not replicated, so its data stays on this machine. Under nornic-replication run, list it in NORNICDB_FILES; if that is intended, list it in NORNICDB_LOCAL_FILES${last}\n`,
     );
   return true;
 }

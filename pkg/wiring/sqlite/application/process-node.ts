@@ -29,11 +29,11 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
   const opened = pathOf(filename);
   if (opened === undefined) return undefined;
   const file = replicatedFile();
-  if (file === undefined)
+  if (file === undefined && supervisedNode() === undefined)
     throw new Error(
       `NORNICDB_SQLITE_FILE is not set: set it to the file to replicate, such as ${opened}`,
     );
-  if (!isSamePath(opened, file)) {
+  if (file === undefined || !isSamePath(opened, file)) {
     recordOtherOpen(path.resolve(opened));
     if (!isCopy) watchOtherFile(path.resolve(opened));
     return undefined;
@@ -52,14 +52,14 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
 export function startEarly(reason: "listening" | "worker"): void {
   try {
     const file = replicatedFile();
-    if (file !== undefined) started ??= start(file);
+    if (file !== undefined || supervisedNode() !== undefined) started ??= start(file);
     if (reason === "listening") started?.onListening();
   } catch (error) {
     writeStandardError(`nornic-replication: The node did not start: ${withHint(error as Error)}\n`);
   }
 }
 
-function start(file: string): StartedNode {
+function start(file: string | undefined): StartedNode {
   const supervised = supervisedNode();
   if (supervised !== undefined) {
     const launch = process.env[LAUNCH_VARIABLE];

@@ -13,8 +13,10 @@ let configured: string | undefined;
 export function replicatedFile(): string | undefined {
   if (configured !== undefined) return configured;
   const { env } = process;
-  const given =
-    supervisedNode()?.file || env.NORNICDB_SQLITE_FILE || loadSettings({ env }).config.sqliteFile;
+  const supervised = supervisedNode();
+  const given = supervised
+    ? supervised.file
+    : env.NORNICDB_SQLITE_FILE || loadSettings({ env }).config.sqliteFile;
   configured = given && fromStartDirectory(given);
   return configured;
 }

@@ -19,14 +19,17 @@ const SQL_PATHS: readonly unknown[] = ["/v3/pipeline", "/dump"];
 
 /**
  * The routes and metrics that a SQLite node adds to its admin listener.
- * @param openLocalSql - called at the first statement on the socket in the data directory
+ * @param openLocalSql - called at the first statement on the socket in the data directory. Undefined
+ * without a named database: no application would see a write.
  */
 export function sqliteAdmin(
   transactions: Transactions,
   metrics: Metrics,
-  openLocalSql: () => Promise<RequestListener>,
+  openLocalSql: (() => Promise<RequestListener>) | undefined,
 ): AdminExtension {
-  const localSql = once(openLocalSql);
+  const localSql = openLocalSql && once(openLocalSql);
+  const discoveryOf = (hrana: string | null) =>
+    localSql ? { hrana } : { hrana: null, files_only: true };
   const { listener, hranaUrl = null } = transactions.node;
   const set = (name: string, help: string, value = 0): void => metrics.gauge(name, help).set(value);
   listener?.streams.recordIn(metrics);
@@ -34,13 +37,13 @@ export function sqliteAdmin(
     addRoutes(app, context) {
       addTransactionRoutes(app, context, transactions);
       addFileRoutes(app, context, transactions.node.replicator);
-      addImportRoutes(app, context, transactions.node);
+      if (localSql) addImportRoutes(app, context, transactions.node);
     },
-    discovery: () => ({ hrana: hranaUrl }),
+    discovery: () => discoveryOf(hranaUrl),
     local: {
-      discovery: () => ({ hrana: "/" }),
+      discovery: () => discoveryOf("/"),
       intercept(request, response) {
-        if (!SQL_PATHS.includes(request.url)) return false;
+        if (!localSql || !SQL_PATHS.includes(request.url)) return false;
         localSql().then(
           (serve) => serve(request, response),
           (error) => response.destroy(error),

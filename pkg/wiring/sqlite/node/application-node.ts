@@ -86,11 +86,12 @@ interface ServeDeps extends NodeSettings, HostOptions {
 
 async function serve(deps: ServeDeps): Promise<HostedNode> {
   const { config, definition, node, machine, started, isSupervised } = deps;
-  const location = { dataDir: config.dataDir, file: definition.from ?? "" };
+  const location = { dataDir: config.dataDir, file: definition.from };
   const endpoint = await openEndpoint(deps, (socket) =>
     serveSocket(socket, { clients, isSupervised, file: fileForms(location) }),
   );
-  if (endpoint && !definition.isTrial) recordApplicationFile(location.dataDir, location.file);
+  if (endpoint && location.file && !definition.isTrial)
+    recordApplicationFile(location.dataDir, location.file);
   const { status } = endpoint ?? {};
   const directory = path.resolve(pipeDirectory(config));
   const pipes =

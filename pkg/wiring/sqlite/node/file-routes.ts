@@ -7,6 +7,7 @@ import { sendJson } from "../../../admin/http/response.js";
 import { addRoute, type RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
 import type { FileService } from "../../../files/node/service.js";
+import type { AnyReplicator } from "../../../replication/client/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { invalid } from "../../../sqlite/errors.js";
 import { applicationFilesOf } from "./application-files.js";
@@ -14,7 +15,7 @@ import { applicationFilesOf } from "./application-files.js";
 export function addFileRoutes(
   app: FastifyInstance,
   context: AdminContext,
-  replicator: object,
+  replicator: AnyReplicator,
 ): void {
   const add = (
     [method, url, role]: readonly ["GET" | "POST", string, "read" | "admin"],
@@ -52,6 +53,7 @@ export function addFileRoutes(
   );
   add(["POST", "/sync", "admin"], "Wait until this member's files and the log agree", async () => ({
     setAsideCount: await service().synchronize(),
+    runsOn: service().status.state === "idle" ? replicator.leaderId() : null,
   }));
   add(
     ["POST", "/publish", "admin"],

@@ -61,7 +61,7 @@ export async function openInThisThread(
     });
     // The admin listener opens when the node starts.
     let transactions: Transactions;
-    let openLocalSql: () => Promise<RequestListener>;
+    let openLocalSql: (() => Promise<RequestListener>) | undefined;
     const extendAdmin: ExtendAdmin = async (metrics) =>
       (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics, openLocalSql);
     const all = {
@@ -89,7 +89,9 @@ export async function openInThisThread(
         replicator.memberCalls.serve("sqlite is primary", () => replicator.isLeader());
       const node = await createNode(deps, config, options.metrics);
       transactions = new Transactions(node, system);
-      openLocalSql = async () => (await import("./local-sql.js")).serveLocalSql(node, deps, config);
+      if (!definition.hasOnlyFiles)
+        openLocalSql = async () =>
+          (await import("./local-sql.js")).serveLocalSql(node, deps, config);
       serveReclaim(node, machine, replicator);
       await options.onCreated?.(node, machine);
       await node.start();

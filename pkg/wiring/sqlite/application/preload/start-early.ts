@@ -12,9 +12,9 @@ export function startNodeEarly(): void {
   let hasListened = false;
   subscribe("tracing:net.server.listen:asyncEnd", (message) => {
     const address = (message as { readonly server: Server }).server.address();
-    const { NORNICDB_SQLITE_FILE, NORNICDB_CONFIG, NORNIC_NODE_FILE } = process.env;
+    const { NORNICDB_SQLITE_FILE, NORNICDB_CONFIG, NORNIC_NODE_DIR } = process.env;
     if (hasListened || typeof address === "string") return;
-    if (!(NORNICDB_SQLITE_FILE || NORNICDB_CONFIG || NORNIC_NODE_FILE)) return;
+    if (!(NORNICDB_SQLITE_FILE || NORNICDB_CONFIG || NORNIC_NODE_DIR)) return;
     hasListened = true;
     recordListening();
     substitutes().startEarly("listening");

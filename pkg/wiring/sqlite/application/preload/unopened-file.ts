@@ -42,7 +42,7 @@ export function recordListening(): void {
 
 export function warnUnlessOpened(): void {
   if (process.env[RECORD_VARIABLE]) recordListeners();
-  else warnAtTimeoutOrExit();
+  else if (supervisedNode()?.file || supervisedNode() === undefined) warnAtTimeoutOrExit();
 }
 
 function recordListeners(): void {
