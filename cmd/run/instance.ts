@@ -1,24 +1,33 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { once } from "../../pkg/base/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { PortWatch } from "../../pkg/runtime/node/listening-port.js";
 import type { ProcessGroup } from "../../pkg/runtime/node/process-group.js";
-import { hasInEnvironment, listProcesses } from "../../pkg/runtime/node/processes.js";
+import {
+  hasInEnvironment,
+  isRunning,
+  listProcesses,
+  sendSignal,
+} from "../../pkg/runtime/node/processes.js";
 import type { Exit, Observation } from "../../pkg/supervisor/core/state.js";
 import type { Instance } from "../../pkg/supervisor/instance.js";
+import { SUPERVISOR_LIMITS } from "../../pkg/supervisor/limits.js";
 import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
 import type { RunOptions } from "./command-line.js";
 import { HealthCheck } from "./health-check.js";
 import type { InstanceFacts } from "./instance-facts.js";
 import { describeExit, startCommand } from "./start-command.js";
+import { UnheldServer } from "./unheld-server.js";
 
 /** An instance that has not opened the replicated file by then gets a warning. */
 const OPEN_WAIT_MS = 30_000;
+const DAEMON_POLL_MS = 25;
 
 export interface InstanceDeps {
   readonly options: RunOptions;
   readonly clients: HostedNode["clients"];
-  readonly files: Pick<ApplicationFiles, "settle">;
+  readonly files: Pick<ApplicationFiles, "service" | "settle" | "holdOutput">;
   readonly logger: Logger;
   readonly facts: InstanceFacts;
   defect(): Observation["defect"];
@@ -36,6 +45,9 @@ export class CommandInstance implements Instance {
   readonly #processes: ProcessGroup;
   readonly #portWatch: PortWatch | undefined;
   readonly #check: HealthCheck | undefined;
+  /** Undefined if no output is held. */
+  readonly #output: ReturnType<ApplicationFiles["holdOutput"]>;
+  readonly #unheld = new UnheldServer(() => this.#pids());
   readonly #startMs = performance.now();
   #hasWarned = false;
 
@@ -44,14 +56,19 @@ export class CommandInstance implements Instance {
     const { command, port, healthPath } = options;
     this.#deps = deps;
     this.#launch = clients.launch(term === undefined ? undefined : { term });
-    this.#processes = startCommand(command, { ...this.#launch.env, ...facts.env });
+    this.#output = deps.files.holdOutput(term);
+    const variables = { ...this.#launch.env, ...facts.env, ...this.#output?.env };
+    this.#processes = startCommand(command, variables);
     this.exited = this.#processes.exited.then((exit) => ({
       isSuccess: "code" in exit && exit.code === 0,
       text: describeExit(exit),
       hasListened: facts.has(port === undefined ? "listened" : "port"),
     }));
     this.gone = this.#processes.gone;
-    this.fence = once(() => this.#launch.end());
+    this.fence = once(() => {
+      this.#output?.end();
+      return this.#launch.end();
+    });
     if (port === undefined) return;
     this.#portWatch = new PortWatch(port, () => this.#pids());
     if (healthPath !== undefined) this.#check = new HealthCheck(port, healthPath);
@@ -71,15 +88,35 @@ export class CommandInstance implements Instance {
     const isUp = isOwn || this.#portWatch === undefined;
     this.#judgeFiles(isUp && performance.now() - this.#startMs >= OPEN_WAIT_MS, false);
     const listener = isOwn ? "own" : found?.isOwn === false ? "other" : "none";
+    const output = this.#output;
+    const refusal = output?.judgeServer(
+      output.hasListener ? undefined : await this.#unheld.find(isOwn),
+    );
+    const { blockedMs, isWaiting: usesDatabase } = this.#eventLoop();
+    const isWaiting = usesDatabase || output?.isWaiting === true;
     // The path comes last, because an application writes it before it listens.
-    return { listener, checkFailure, ...this.#eventLoop(), defect: defect() };
+    return { listener, checkFailure, refusal, blockedMs, isWaiting, defect: defect() };
   }
 
   async settle(onProgress: () => void): Promise<void> {
     this.#judgeFiles(true, true);
     this.unreplicatedWrites = undefined;
     const fenced = this.fence();
+    if (this.#deps.files.service !== undefined) await this.#endDaemons(onProgress);
     await this.#deps.files.settle(onProgress).finally(() => fenced);
+  }
+
+  /** HO-6: a process that has left the session would go on changing the files of a follower. */
+  async #endDaemons(onProgress: () => void): Promise<void> {
+    for (const signal of ["SIGTERM", "SIGKILL"] as const) {
+      const daemons = (this.#pids() ?? []).filter((pid) => sendSignal(pid, signal));
+      const untilMs = performance.now() + SUPERVISOR_LIMITS.fencedStopMs;
+      while (daemons.some(isRunning) && performance.now() < untilMs) {
+        onProgress();
+        await sleep(DAEMON_POLL_MS);
+      }
+      if (daemons.length === 0) return;
+    }
   }
 
   /** A process manager starts the server in a session of its own, but passes the variables on. */

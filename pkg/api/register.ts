@@ -1,6 +1,7 @@
 /** The entry point `nornic-replication/register`, for `node --import` and `node --require`. */
 
 import { isMainThread } from "node:worker_threads";
+import { holdOutput } from "../files/output/hold-output.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
 import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
@@ -18,6 +19,7 @@ if (!isOwnProgram()) {
   substituteNodeSqlite();
   guardAddons();
   markStreamsForFiles();
+  holdOutput();
   if (isMainThread) {
     createMissingFile();
     startNodeEarly();

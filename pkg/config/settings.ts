@@ -80,6 +80,11 @@ export const SETTINGS = {
     list(path),
     "Files and directories of the application that `run` replicates with its database. Spell them alike on every member.",
   ),
+  files_sync_mode: setting(
+    choice("sync", "async"),
+    "sync",
+    "`sync` holds the application's output until its changes of `files` are committed. With `async`, a failover can lose changes that a response has acknowledged.",
+  ),
   local_files: optional(
     list(path),
     "Files and directories that stay on their machine without a warning, also below one in `files`. `*` matches any text.",

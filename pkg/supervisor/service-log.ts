@@ -22,7 +22,8 @@ export class ServiceLog {
     const reason = notServing(seen, this.#options);
     const kind = reason?.kind ?? "serving";
     if (kind !== this.#current.kind) this.#current = { kind, sinceMs: ageMs };
-    const delayMs = kind === "path" ? limits.defectMs : hasServed ? 0 : limits.slowStartMs;
+    const isDefect = kind === "path" || kind === "refused";
+    const delayMs = isDefect ? limits.defectMs : hasServed ? 0 : limits.slowStartMs;
     if (kind === this.#logged || ageMs - this.#current.sinceMs < delayMs) return;
     this.#logged = kind;
     if (reason === undefined)

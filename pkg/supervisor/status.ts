@@ -30,8 +30,9 @@ function statusOfRunning(
   const { kind, cause } = reason;
   // A liveness probe must not end a migration or a bulk load.
   if (kind === "blocked" && !seen.isWaiting) return { state: "blocked", cause };
-  if (hasServed || kind === "path")
-    return { state: "not_serving", cause, isWaiting: seen.isWaiting && kind !== "path" };
+  const isDefect = kind === "path" || kind === "refused";
+  if (hasServed || isDefect)
+    return { state: "not_serving", cause, isWaiting: seen.isWaiting && !isDefect };
   return beforeService(state, cause, seen.listener === "other" ? `; ${cause}` : "");
 }
 

@@ -15,7 +15,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { connect, createServer, type Socket } from "node:net";
+import { connect, createServer, type OnReadOpts, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { messageOf } from "../../base/message-of.js";
@@ -75,11 +75,16 @@ export async function listenLocal(
 
 /** @throws Error with code `ENOENT` or `ECONNREFUSED` if no process listens */
 export async function connectLocal(file: string): Promise<Socket> {
+  const socket = dialLocal(file);
+  await new Promise((resolve, reject) => socket.on("error", reject).once("connect", resolve));
+  return socket;
+}
+
+/** The system connects a Unix socket within this call. Only its events come later. */
+export function dialLocal(file: string, onread?: OnReadOpts): Socket {
   const address = addressOf(relocatedSocket(file) ?? file);
   try {
-    const socket = connect(address.name);
-    await new Promise((resolve, reject) => socket.on("error", reject).once("connect", resolve));
-    return socket;
+    return connect({ path: address.name, ...(onread && { onread }) });
   } finally {
     address.release();
   }

@@ -19,6 +19,8 @@ export interface ApplicationSettings {
   readonly config: Config;
   readonly definition: CheckedDefinition;
   readonly files: FileSettings;
+  /** No output waits for the files. */
+  readonly isFilesAsync?: boolean;
   readonly logger: Logger;
   /** Those about the settings. Only the process that starts the node logs them. */
   readonly warnings: readonly Parameters<Logger["log"]>[];
@@ -46,6 +48,7 @@ export function applicationSettings(
   return {
     config,
     files: fileSettings(loaded, config, from),
+    isFilesAsync: loaded.values.files_sync_mode === "async",
     definition: {
       ...checkDefinition({ from }),
       isApplicationFile: from !== undefined,

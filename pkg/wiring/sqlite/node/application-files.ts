@@ -1,6 +1,8 @@
 /** The files of the application that `run` supervises, beside its database. */
 
+import { localSocket } from "../../../data-dir/layout.js";
 import { ListedPaths } from "../../../files/listed-paths.js";
+import { type OutputDeps, OutputService } from "../../../files/node/output-service.js";
 import type { FileService } from "../../../files/node/service.js";
 import { UnlistedFiles } from "../../../files/node/unlisted.js";
 import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
@@ -9,11 +11,13 @@ import {
   reportStateProblems,
   stateProblemsOf,
 } from "../../../replication/client/state-problems.js";
+import { LEVEL_NEWEST } from "../../../replication/ports/format-level.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
+import type { HostedNode } from "./application-node.js";
 
 interface NodeDeps {
   readonly node: SqliteNode;
@@ -21,6 +25,7 @@ interface NodeDeps {
   readonly clients: LocalClients;
   /** The database is set up. */
   readonly ready: Promise<void>;
+  readonly outputLinks: HostedNode["outputLinks"];
 }
 
 /** The topic is a peer format. */
@@ -45,6 +50,10 @@ export class ApplicationFiles {
   readonly service: FileService | undefined;
   readonly #unlisted: UnlistedFiles;
   readonly #replicator: AnyReplicator;
+  /** Undefined if no output is held. */
+  #outputDeps: OutputDeps | undefined;
+  /** That of the latest instance. */
+  #output: OutputService | undefined;
 
   private constructor(
     replicator: AnyReplicator,
@@ -68,8 +77,8 @@ export class ApplicationFiles {
 
   /** @throws ReplicationError `INVALID` if another member has a listed path */
   static async open(
-    { node, machine, clients, ready }: NodeDeps,
-    { files: settings }: ApplicationSettings,
+    { node, machine, clients, ready, outputLinks }: NodeDeps,
+    { files: settings, config, isFilesAsync }: ApplicationSettings,
     logger: Logger,
   ): Promise<ApplicationFiles> {
     const { replicator } = node;
@@ -91,7 +100,25 @@ export class ApplicationFiles {
       () => service.start(),
       () => {},
     );
-    return new ApplicationFiles(replicator, unlisted, service);
+    const files = new ApplicationFiles(replicator, unlisted, service);
+    if (isFilesAsync) return files;
+    files.#outputDeps = {
+      files: { barrier: () => service.barrier(), stage: async () => {} },
+      paths: new ListedPaths(settings),
+      replicator,
+      socketFile: localSocket(config),
+      hasLevel: () => machine.format().level >= LEVEL_NEWEST,
+    };
+    outputLinks.accept = (socket) =>
+      files.#output ? files.#output.accept(socket) : socket.destroy();
+    return files;
+  }
+
+  /** Precedes the start of an instance. */
+  holdOutput(term: number | undefined): OutputService | undefined {
+    if (this.#outputDeps !== undefined && term !== undefined)
+      this.#output = new OutputService(this.#outputDeps, term);
+    return this.#output;
   }
 
   /** See `FileService.prepare`. Only `--instances all` has no term, and it refuses listed paths. */

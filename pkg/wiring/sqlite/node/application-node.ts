@@ -6,6 +6,7 @@ import path from "node:path";
 import { deferred, once } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { localSocket, pipeDirectory } from "../../../data-dir/layout.js";
+import { OUTPUT_LINK_BYTE } from "../../../files/output/protocol.js";
 import { reportApplication } from "../../../replication/client/application-status.js";
 import { listenLocal } from "../../../runtime/node/local-socket.js";
 import { systemRandom } from "../../../runtime/node/random.js";
@@ -43,6 +44,8 @@ export interface HostedNode {
   readonly ready: Promise<void>;
   /** Called when an import has replaced the database. */
   readonly importListeners: Set<() => void>;
+  /** Takes the connections by which an instance asks to release its output. */
+  readonly outputLinks: { accept(socket: Socket): void };
   /** Disconnects the clients, and then closes the node. */
   close(): Promise<void>;
 }
@@ -67,9 +70,9 @@ export function hostApplicationNode(
     beforeUnlock,
     async onCreated(node, machine) {
       for (const line of warnings) logger.log(...line);
-      hosted.resolve(
-        await serve({ ...settings, ...options, node, machine, started, localAdmin, beforeUnlock }),
-      );
+      const outputLinks = { accept: (socket: Socket) => socket.destroy() };
+      const parts = { node, machine, started, localAdmin, beforeUnlock, outputLinks };
+      hosted.resolve(await serve({ ...settings, ...options, ...parts }));
     },
   });
   started.catch(hosted.reject);
@@ -82,6 +85,7 @@ interface ServeDeps extends NodeSettings, HostOptions {
   readonly started: Promise<unknown>;
   readonly localAdmin: LocalAdmin;
   readonly beforeUnlock: Set<() => void>;
+  readonly outputLinks: HostedNode["outputLinks"];
 }
 
 async function serve(deps: ServeDeps): Promise<HostedNode> {
@@ -137,13 +141,14 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
     started,
     ready,
     close,
+    outputLinks: deps.outputLinks,
     importListeners: machine.importListeners,
   };
 }
 
 /** @returns undefined if the volume has no sockets. Without `run`, the node then serves one thread. */
 async function openEndpoint(
-  { config, logger, isSupervised, localAdmin }: ServeDeps,
+  { config, logger, isSupervised, localAdmin, outputLinks }: ServeDeps,
   onClient: (socket: Socket) => void,
 ): Promise<{ readonly status: ReadStatus; refuseClients(): void; close(): void } | undefined> {
   const file = localSocket(config);
@@ -154,6 +159,7 @@ async function openEndpoint(
     socket.on("error", () => {}).on("close", () => sockets.delete(socket));
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
+      if (first[0] === OUTPUT_LINK_BYTE) return outputLinks.accept(socket);
       if (first[0] !== 0) return void localAdmin.accept(socket);
       if (!servesClients) return void socket.destroy();
       onClient(socket);

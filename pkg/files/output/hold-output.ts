@@ -1,0 +1,33 @@
+import { subscribe } from "node:diagnostics_channel";
+import { syncBuiltinESMExports } from "node:module";
+import { holdSockets } from "./hold-sockets.js";
+import { OutputLink } from "./link.js";
+import { OUTPUT_VARIABLE } from "./protocol.js";
+import { stageLargeFiles } from "./stage-files.js";
+
+/** In each thread of an instance with listed files: holds its output until its changes are logged. */
+export function holdOutput(): void {
+  const [, token, socketFile] = /^(\S+) (.+)$/s.exec(process.env[OUTPUT_VARIABLE] ?? "") ?? [];
+  if (token === undefined || socketFile === undefined) return;
+  const link = new OutputLink(socketFile, token);
+  holdSockets(link);
+  stageLargeFiles(link);
+  flushBeforeBlocking(link);
+  subscribe("tracing:net.server.listen:asyncEnd", () => link.onListening());
+  syncBuiltinESMExports();
+}
+
+/** On plain Node.js, the kernel would have the output by then. */
+function flushBeforeBlocking(link: OutputLink): void {
+  process.on("exit", () => {
+    link.isExiting = true;
+    link.flush();
+  });
+  const children = process.getBuiltinModule("node:child_process");
+  const apply = (original: () => unknown, self: unknown, args: unknown[]): unknown => {
+    link.flush();
+    return Reflect.apply(original, self, args);
+  };
+  for (const name of ["spawnSync", "execSync", "execFileSync"] as const)
+    Reflect.set(children, name, new Proxy(children[name] as () => unknown, { apply }));
+}

@@ -1,0 +1,103 @@
+/** Sends the writes of every connection through a `SocketQueue`. */
+
+import { Socket } from "node:net";
+import { Duplex } from "node:stream";
+import type { OutputLink } from "./link.js";
+import {
+  type Callback,
+  type Chunk,
+  type SocketInternals,
+  SocketQueue,
+  type StreamHandle,
+  writeNow,
+} from "./socket-queue.js";
+
+/** On a handle. */
+const QUEUE = Symbol("held output");
+/** On a socket that was connected to an address. */
+const IS_DIALLED = Symbol("dialled");
+
+type HeldSocket = SocketInternals & { [IS_DIALLED]?: true };
+type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue };
+
+export function holdSockets(link: OutputLink): void {
+  const prototype = Socket.prototype as HeldSocket;
+  const { connect, _final: endNow } = prototype;
+  const queueOf = (socket: HeldSocket): SocketQueue | undefined => {
+    const handle: HeldHandle | null = socket._handle;
+    // Node.js repeats the call when the socket has connected.
+    if (!handle || socket.connecting) return undefined;
+    if (!link.isHolding && handle[QUEUE]?.isEmpty !== false) return undefined;
+    if (handle[QUEUE] === undefined && isConnection(socket))
+      handle[QUEUE] = new SocketQueue(link, socket, handle);
+    return handle[QUEUE];
+  };
+  prototype.connect = function (this: HeldSocket, ...args: unknown[]) {
+    this[IS_DIALLED] = true;
+    return Reflect.apply(connect, this, args);
+  };
+  prototype._writeGeneric = function (isVector, data, encoding, callback) {
+    const queue = queueOf(this);
+    if (queue === undefined) return writeNow.call(this, isVector, data, encoding, callback);
+    return queue.write((isVector ? data : [{ chunk: data, encoding }]) as Chunk[], callback);
+  };
+  prototype._final = function (callback: Callback) {
+    const queue = queueOf(this);
+    if (queue === undefined) return endNow.call(this, callback);
+    return queue.end((error) =>
+      error || !this._handle ? callback(error) : endNow.call(this, callback),
+    );
+  };
+  orderTlsAfterPlainText();
+  routeHttp2ThroughSockets();
+}
+
+/** Standard streams, and the pipes to children, are sockets too. */
+function isConnection(socket: HeldSocket): boolean {
+  const kind = socket._handle?.constructor.name;
+  if (kind === "Pipe") return Boolean(socket.server ?? socket[IS_DIALLED]);
+  return (kind === "TCP" || kind === "TLSWrap") && !socket._isStdio;
+}
+
+/** A handshake is written natively, and would overtake held text, such as a PROXY header. */
+function orderTlsAfterPlainText(): void {
+  const { prototype } = process.getBuiltinModule("node:tls").TLSSocket;
+  const wrapHandle = Reflect.get(prototype, "_wrapHandle");
+  function wrap(this: unknown, plain: unknown, handle: HeldHandle | undefined, waits: boolean) {
+    const queue = handle?.[QUEUE];
+    if (queue === undefined || queue.isEmpty) return wrapHandle.call(this, plain, handle, waits);
+    const secure = wrapHandle.call(this, plain, handle, true);
+    // If Node.js knows of a pending write, it waits for the completion of an empty one.
+    queue.acceptsWrites = false;
+    if (!waits) queue.whenDrained(() => (plain as Socket).destroyed || resume(secure));
+    return secure;
+  }
+  const resume = (secure: { writesIssuedByPrevListenerDone(): void }): void =>
+    secure.writesIssuedByPrevListenerDone();
+  Reflect.set(prototype, "_wrapHandle", wrap);
+}
+
+/**
+ * An HTTP/2 session writes to its socket's handle natively. It gets the adapter that Node.js has for
+ * JavaScript streams instead, and keeps the real socket for everything else. Node.js exports neither
+ * class, so they are taken from a session on such a stream.
+ */
+function routeHttp2ThroughSockets(): void {
+  const stream = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+  const sample = process.getBuiltinModule("node:http2").performServerHandshake(stream);
+  const parts = Object.getOwnPropertySymbols(sample).map((key) => Reflect.get(sample, key));
+  const adapter = parts.find((part) => part instanceof Socket) as SocketInternals;
+  const Adapter = adapter.constructor as new (socket: Socket) => SocketInternals;
+  const handle = adapter._handle as StreamHandle;
+  const owner = Reflect.ownKeys(handle).find((key) => Reflect.get(handle, key) === adapter);
+  const native = Object.getPrototypeOf(parts.find((part) => typeof part?.consume === "function"));
+  sample.destroy();
+  const { consume } = native;
+  native.consume = function (given: StreamHandle) {
+    const socket: HeldSocket = Reflect.get(given, owner as symbol);
+    if (!isConnection(socket)) return consume.call(this, given);
+    // The adapter delivers what the socket has buffered, and the session hears the socket's errors.
+    this.receive = () => {};
+    return consume.call(this, new Adapter(socket).on("error", () => {})._handle);
+  };
+}

@@ -1,0 +1,16 @@
+export const OUTPUT_LIMITS = {
+  /** What a socket accepts while earlier writes wait, as a send buffer does. Then it pushes back. */
+  socketBytesMax: 256 * 1024,
+  /** How long a destroyed socket still sends what it had accepted, to a peer that reads slowly. */
+  lingerMs: 120_000,
+  /** The barriers of a thread without a response. Later turns share the next one. */
+  barriersMax: 32,
+  /** A larger file is staged before it appears. */
+  unstagedBytesMax: 8 * 1024 * 1024,
+  /** How long a process outlives its link. `run` ends it sooner, unless `run` was killed. */
+  orphanMs: 5_000,
+  /** How often the node checks the format level while it is too low, and repeats a failed read. */
+  pollMs: 50,
+  /** After a barrier has taken this long, the instance is waiting for the cluster. */
+  waitingMs: 500,
+} as const;

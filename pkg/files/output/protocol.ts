@@ -1,0 +1,36 @@
+/** The link by which a thread of the instance asks its node to release output: lines of JSON. */
+
+/** Set in an instance that holds output, to the launch's token, a space and the node's socket. */
+export const OUTPUT_VARIABLE = "NORNIC_OUTPUT_LINK";
+
+/** The first byte of the link. The drivers and HTTP share the socket. */
+export const OUTPUT_LINK_BYTE = 1;
+
+export type ThreadMessage =
+  | readonly [kind: "hello", token: string]
+  /** The thread has a listener. */
+  | readonly [kind: "listening"]
+  /** Tickets increase, so the response to one also decides all earlier ones. */
+  | readonly [kind: "barrier", ticket: number]
+  /** The file is about to appear at its destination, which need not be listed. */
+  | readonly [kind: "stage", id: number, file: string, destination: string];
+
+export type NodeMessage =
+  /** A thread holds output until it is told otherwise. */
+  | readonly [kind: "holds", isHolding: boolean]
+  | readonly [kind: "barrier", ticket: number, failure: string | null]
+  | readonly [kind: "stage", id: number];
+
+export function encodeLine(message: ThreadMessage | NodeMessage): string {
+  return `${JSON.stringify(message)}\n`;
+}
+
+/** @returns a function that takes the received text in pieces of any size */
+export function lineDecoder<T>(onMessage: (message: T) => void): (text: string) => void {
+  let rest = "";
+  return (text) => {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop() as string;
+    for (const line of lines) onMessage(JSON.parse(line) as T);
+  };
+}

@@ -1,0 +1,217 @@
+import { once } from "node:events";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { createServer, get } from "node:http";
+import { connect as connectHttp2 } from "node:http2";
+import { type AddressInfo, connect, type Socket } from "node:net";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { WebSocket } from "ws";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import {
+  clusterEnvironments,
+  type EmbeddedMode,
+  type Environment,
+} from "../../harness/embedded-cluster.js";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
+import { nodeSqliteDirectory, requires } from "../../harness/prerequisites.js";
+import { unpackReleased } from "../../harness/released-files.js";
+import { Server } from "../../harness/served.js";
+import { isRunning, Machine, POLLS, Program } from "../../harness/supervised.js";
+import { until } from "../../harness/until.js";
+import { repeated, repetition } from "../../support/lane-sampling.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { NODE_SQLITE_VERSIONS } from "../../support/sqlite/runtimes.js";
+
+const host = "127.0.0.1";
+const workload = (name: string) => path.join(ROOT, "test/harness/workloads", name);
+const APPLICATION = ["node", workload("held-application.cjs")];
+const { key, certificate, authority: ca } = await issueCertificate(await makeAuthority("ca"), "a");
+const SETTINGS = {
+  NORNICDB_FILES: "data",
+  ...{ KEY: key, CERTIFICATE: certificate, AUTHORITY: ca },
+  WS: path.join(ROOT, "node_modules/ws"),
+};
+
+type Client = (address: string, name: string, onByte: () => void) => unknown;
+
+const ignore = () => {};
+const overSocket = (socket: Socket, name: string, onByte: () => void) =>
+  socket.on("error", ignore).once("data", onByte).write(name);
+const overHttp: Client = (port, name, onByte) =>
+  overSocket(connect(+port, host), `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n`, onByte);
+const overHttp2 =
+  (scheme: string): Client =>
+  (port, name, onByte) =>
+    connectHttp2(`${scheme}://${host}:${port}`, { ca })
+      .on("error", ignore)
+      .request({ ":path": `/${name}` })
+      .on("error", ignore)
+      .once("response", onByte);
+
+/** By the name of the application's listener. */
+const CLIENTS: Readonly<Record<string, Client>> = {
+  http: overHttp,
+  h2c: overHttp2("http"),
+  h2: overHttp2("https"),
+  tls: (port, name, onByte) => overSocket(connectTls({ host, port: +port, ca }), name, onByte),
+  unix: (file, name, onByte) => overSocket(connect(file), name, onByte),
+  websocket(port, name, onByte) {
+    const socket = new WebSocket(`ws://${host}:${port}`).on("error", ignore);
+    socket.on("open", () => socket.send(name)).once("message", onByte);
+  },
+  async fetch(port, name, onByte) {
+    const called = createServer(onByte).listen(0, host);
+    onTestFinished(() => void called.close());
+    await once(called, "listening");
+    overSocket(connect(+port, host), `${name} ${(called.address() as AddressInfo).port}`, ignore);
+  },
+  worker: overHttp,
+  child: overHttp,
+};
+
+async function machinesOf(mode: EmbeddedMode, settings = {}): Promise<Machine[]> {
+  const all = { ...SETTINGS, SOCKETS: scratchDirectory(), ...settings };
+  return (await clusterEnvironments(mode, all)).map((env) => new Machine(env));
+}
+
+/** Waits for an instance that has the listener. */
+function listenerOf(machines: readonly Machine[], name: string) {
+  const find = async () =>
+    machines
+      .map((machine) => ({ machine, address: machine.current.printed(`listens ${name}`)[0] }))
+      .find(({ address }) => address !== undefined);
+  return until(`an instance listens for ${name}`, find, POLLS);
+}
+
+/** Kills the leader at the client's first byte of each protocol, and starts it without its files. */
+async function killAtFirstBytes(machines: readonly Machine[], command: readonly string[]) {
+  for (const machine of machines) machine.run(command);
+  for (const [name, request] of Object.entries(CLIENTS)) {
+    const { machine, address } = await listenerOf(machines, name);
+    await new Promise((done) =>
+      request(address, name, () => done(machine.current.signal("SIGKILL"))),
+    );
+    rmSync(machine.at("data"), { recursive: true });
+    machine.run(command);
+    const successor = (await listenerOf(machines, "http")).machine;
+    expect.soft(successor.current.printed("stored")[0].split(",")).toContain(name);
+  }
+}
+
+/** Whether a response arrives while the node is suspended. A held one arrives afterwards. */
+async function respondsWithoutNode(machine: Machine, name: string): Promise<boolean> {
+  const { address } = await listenerOf([machine], "http");
+  machine.current.child.kill("SIGSTOP");
+  const response = fetch(`http://${host}:${address}/${name}`).then((one) => one.text());
+  await until("the file is written", async () => existsSync(machine.at(`data/${name}`)));
+  const early = await Promise.race([response, sleep(1_000)]);
+  machine.current.child.kill("SIGCONT");
+  expect(await response).toBe(name);
+  return early === name;
+}
+
+for (const mode of ["standalone", "raft", "ha_standby"] as const) {
+  const options = { ...repetition(mode !== "standalone"), timeout: 300_000 };
+  it(
+    `HO-1 a kill at the first byte of any protocol loses no file, in ${mode}`,
+    options,
+    async () => {
+      const settings = mode === "ha_standby" ? { NORNICDB_CLUSTER_HA_SYNC_MODE: "sync" } : {};
+      const machines = await machinesOf(mode, settings);
+      await killAtFirstBytes(machines, APPLICATION);
+    },
+  );
+}
+
+for (const version of ["own", ...NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))]) {
+  const isOwn = version === "own";
+  const node = isOwn ? "node" : path.join(nodeSqliteDirectory(version), "node");
+  describe(`on Node.js (${version})`, isOwn ? {} : requires(`node-${version}`), () => {
+    it("HO-3 sockets behave as without the preload", async () => {
+      const command = [node, workload("socket-behaviour.cjs")];
+      const [machine] = await machinesOf("standalone");
+      const plain = new Program(command, machine.directory, SETTINGS);
+      const held = machine.run(command);
+      expect([await plain.exited, plain.lines.at(-1)], plain.err).toEqual([0, "finished"]);
+      expect([await held.exited, held.lines], held.err).toEqual([0, plain.lines]);
+    });
+
+    if (!isOwn)
+      it("HO-1 every protocol is held", { ...repetition(), timeout: 300_000 }, async () => {
+        await killAtFirstBytes(await machinesOf("standalone"), [node, APPLICATION[1]]);
+      });
+  });
+}
+
+it("HO-2 HO-6 an instance whose node is suspended does not respond, and none of it outlives its successor's start", {
+  ...requires("linux"),
+}, async () => {
+  const machines = await machinesOf("raft");
+  const daemon = `setsid sh -c 'echo daemon $$; exec sleep 600' & exec "$@"`;
+  for (const machine of machines) machine.run(["sh", "-c", daemon, "sh", ...APPLICATION]);
+  onTestFinished(() => {
+    const daemons = machines.flatMap(({ runs }) => runs.flatMap((run) => run.printed("daemon")));
+    for (const pid of daemons.map(Number).filter(isRunning)) process.kill(pid, "SIGKILL");
+  });
+  const { machine: old, address } = await listenerOf(machines, "http");
+  old.current.child.kill("SIGSTOP");
+  const outcome = once(get({ host, port: address, path: "/late" }), "response").then(
+    () => "acknowledged",
+    ({ code }) => code,
+  );
+  const others = machines.filter((one) => one !== old);
+  await listenerOf(others, "http");
+  expect(readFileSync(old.at("data/late"), "utf8")).toBe("late");
+  old.current.child.kill("SIGCONT");
+  expect(await outcome).toBe("ECONNRESET");
+  await until("the daemon has ended", async () => !isRunning(+old.current.printed("daemon")[0]));
+});
+
+it("HO-1 with NORNICDB_FILES_SYNC_MODE=async, a response does not wait for the node", async () => {
+  const [machine] = await machinesOf("standalone", { NORNICDB_FILES_SYNC_MODE: "async" });
+  machine.run(APPLICATION);
+  expect(await respondsWithoutNode(machine, "a")).toBe(true);
+});
+
+it("HO-1 a running instance starts to hold its output when the format level is raised", async () => {
+  const machine = new Machine({ ...SETTINGS, SOCKETS: scratchDirectory() });
+  unpackReleased("f225e28f", "files", machine.directory);
+  machine.run(APPLICATION);
+  // This response may have been held until the node had greeted the process.
+  await fetch(`http://${host}:${(await listenerOf([machine], "http")).address}/first`);
+  expect(await respondsWithoutNode(machine, "before")).toBe(true);
+  const finish = machine.node([NORNICCTL, "upgrade", "finish"]);
+  expect(await finish.exited, finish.err).toBe(0);
+  expect(await respondsWithoutNode(machine, "after")).toBe(false);
+  expect(machine.current.printed("stored")).toHaveLength(1);
+});
+
+describe("a server without the preload", requires("linux"), () => {
+  const script = `require("http").createServer().listen(process.env.PORT, "${host}", () => console.log("listens"))`;
+  const NATIVE = ["env", "-u", "NODE_OPTIONS", "node", "-e", script];
+
+  async function start(settings: Environment, release?: string): Promise<Server> {
+    const server = await Server.create({ NORNICDB_FILES: "data", ...settings });
+    if (release) unpackReleased(release, "files", server.directory);
+    server.run(NATIVE);
+    return server;
+  }
+
+  it("HO-5 does not serve in a replicated mode, unless the mode is async", async () => {
+    const [env] = await clusterEnvironments("raft");
+    const alone = {
+      ...env,
+      NORNICDB_CLUSTER_RAFT_PEERS: env.NORNICDB_CLUSTER_RAFT_PEERS?.split(",")[0],
+    };
+    const server = await start(alone);
+    await server.current.prints("does not serve: node listens without the preload");
+    expect(await server.passes("/serving")).toBe(false);
+    expect(await server.ctl("doctor")).toContain("NORNICDB_FILES_SYNC_MODE=async");
+    await server.current.signal("SIGTERM");
+    Object.assign(server.settings, { NORNICDB_FILES_SYNC_MODE: "async" });
+    await server.run(NATIVE).prints("listens");
+    await server.serves();
+  });
+});
