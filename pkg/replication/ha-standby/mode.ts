@@ -244,10 +244,11 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       const rejected = salvageRules?.findRejected?.(entries);
       return entries.map((entry, at) => ({ ...entry, isRejected: rejected?.[at] }));
     };
+    const needsState = state && !salvageRules?.isShared?.(log.base, epoch);
     const file = await this.salvageFiles.write(
       origin,
       read,
-      state ? () => salvageSnapshots.keep() : undefined,
+      needsState ? () => salvageSnapshots.keep() : undefined,
     );
     const text = "[replication] Writes that only this node had are kept: nornicctl salvage list";
     logger.log("warn", "salvaged", text, { file, from, upTo, epoch, primary });

@@ -1,4 +1,10 @@
-import { beginsHistory, isNoSpace, type NodeId, type Term } from "../../base/index.js";
+import {
+  beginsHistory,
+  isNoSpace,
+  type NodeId,
+  type Position,
+  type Term,
+} from "../../base/index.js";
 import type { Logger, Random } from "../../runtime/index.js";
 import type { HistoryConflict } from "../health-types.js";
 import type { FormatInfo } from "../ports/index.js";
@@ -8,6 +14,7 @@ import {
   historyUpTo,
   TIMELINES_MAX,
   type TimelineCause,
+  timelineAt,
   type WriterCode,
 } from "./history.js";
 import {
@@ -149,6 +156,13 @@ export class NodeHistory {
     if (history.timelines.at(-1)?.id === this.#stored.followed?.timelines.at(-1)?.id) return;
     this.#stored = { ...this.#stored, own: this.current(), followed: history };
     this.#revision += 1;
+  }
+
+  /** Whether the leader of `term` is known to have this entry, and so all entries before it. */
+  isSharedWith(term: number, entry: Position): boolean {
+    const { followed } = this.#stored;
+    if (followed?.timelines.at(-1)?.term !== term) return false;
+    return timelineAt(followed, entry.index)?.term === entry.term;
   }
 
   /** Whether this node has neither begun nor learned a timeline, as after an upgrade. */

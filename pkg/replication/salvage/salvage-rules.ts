@@ -1,7 +1,8 @@
+import type { Position, Term } from "../../base/index.js";
 import type { CommandToSql } from "../ports/command-sql.js";
 import type { Entry, VersionGuards } from "../ports/index.js";
 
-/** What salvage knows about the commands of a kind of state. */
+/** What salvage knows about the entries of a log. */
 export interface SalvageRules {
   /**
    * Rewrites the expected record versions of conditional writes, because a version is a log index
@@ -12,6 +13,8 @@ export interface SalvageRules {
   readonly replayHazard?: string | undefined;
   /** Defined if the commands are SQL. They are then offered as a script, and never replayed. */
   readonly toSql?: CommandToSql | undefined;
+  /** Whether the primary of `epoch` is known to have the entries up to this one. */
+  readonly isShared?: ((entry: Position, epoch: Term) => boolean) | undefined;
   /** For each entry, whether this node is known to have rejected, aborted or skipped its command. */
   readonly findRejected?: ((entries: readonly Entry[]) => readonly boolean[]) | undefined;
 }

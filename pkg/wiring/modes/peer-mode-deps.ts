@@ -1,4 +1,5 @@
 import { storedKind } from "../../data-dir/stored-kinds.js";
+import type { NodeHistory } from "../../replication/history/index.js";
 import type { ReplicationLimits } from "../../replication/limits.js";
 import type { LogStore, PeerGate, StateMachine } from "../../replication/ports/index.js";
 import type { SalvageRules } from "../../replication/salvage/salvage-rules.js";
@@ -26,6 +27,7 @@ export interface OpenModeDeps {
   readonly evidence?: EvidenceDeps | undefined;
   readonly skips?: Pick<SkipList, "filter"> | undefined;
   readonly level: FormatLevelCache;
+  readonly history: Pick<NodeHistory, "isSharedWith">;
   readonly historyGate: PeerGate;
   readonly rules: CommandRules | undefined;
   readonly links: ClusterTransports;
@@ -56,11 +58,12 @@ export function peerDepsOf(deps: OpenModeDeps, log: LogStore) {
   return { ...system, ...ofNode, ...ofState, log, logger, metrics };
 }
 
-function salvageRulesOf({ kind, rules, evidence, skips }: OpenModeDeps): SalvageRules {
+function salvageRulesOf({ kind, rules, evidence, skips, history }: OpenModeDeps): SalvageRules {
   return {
     guards: rules?.guards,
     toSql: rules?.commandToSql,
     replayHazard: kind.unsupported.salvageReplay,
+    isShared: (entry, epoch) => history.isSharedWith(epoch, entry),
     findRejected: (entries) =>
       findRejected(entries, skips?.filter(entries) ?? entries, evidence?.files),
   };

@@ -53,6 +53,7 @@ describe("simulated primaries and standbys", () => {
     [6194, "a stale position was reported in a heartbeat response"],
     [6460, "a stale position was reported after a truncation"],
     [14202, "two lagging standbys kept fencing the one with the newest log"],
+    [167, "compacted divergent writes were dropped if both logs were compacted"],
     [8615, "a promotion whose first entry hit a full log counted as the last one"],
   ])("HA-27 seed %i: %s", (seed) => {
     expect(runSeed(seed, 4000).steps).toBeGreaterThan(0);

@@ -191,8 +191,8 @@ export type HaEffect =
   /**
    * Save the divergent log entries `from` to `upTo` in a new salvage file, from which an operator
    * can replay them. Sync the file, then feed back `salvaged`; the entries are truncated
-   * afterwards. If `state` is set, the log no longer holds all divergent writes, so a snapshot of
-   * the state machine is saved too.
+   * afterwards. If `state` is set, the log may lack some divergent writes, so a snapshot of the
+   * state machine is saved too, unless the primary's history has the compacted entries.
    */
   | {
       readonly kind: "salvage";

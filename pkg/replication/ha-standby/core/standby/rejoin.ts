@@ -49,7 +49,7 @@ function alignWith(turn: Turn, table: EpochTable): void {
   const needsSnapshot = s.lost || rules.needsSnapshot(common, s.hard.commit);
   // If the divergence point is already compacted, the log may lack some divergent writes, so a
   // snapshot of the state machine is saved too.
-  const state = common === null && !s.lost && hasDiverged(s.log, primaryLog);
+  const state = common === null && !s.lost && mayHaveDiverged(s.log, primaryLog);
   const from = ((common ?? s.log.base.index) + 1) as LogIndex;
   const cutFrom = needsSnapshot ? null : from;
   if (rules.mustSalvage(s.log.last - from + 1) || state) {
@@ -63,13 +63,15 @@ function alignWith(turn: Turn, table: EpochTable): void {
 }
 
 /**
- * Given two logs with no known common entry, returns true if they have certainly diverged, and
- * false if compaction may merely have removed their overlap.
+ * Given two logs with no known common entry, returns false if compaction has merely removed their
+ * overlap, or if this log is complete and may be a prefix of the primary's.
  */
-function hasDiverged(own: LogTerms, primaryLog: LogTerms): boolean {
+function mayHaveDiverged(own: LogTerms, primaryLog: LogTerms): boolean {
   if (own.last === 0) return false;
   if (primaryLog.last < own.base.index || own.last >= primaryLog.base.index) return true;
-  return lastPosition(own).term > primaryLog.base.term;
+  const { term } = lastPosition(own);
+  // A later epoch may have begun before the end of this log, even before its first entry.
+  return term > primaryLog.base.term || (term < primaryLog.base.term && own.base.index > 0);
 }
 
 export function onSalvaged(turn: Turn, input: Of<"salvaged">): void {
