@@ -50,7 +50,7 @@ import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
 import { normalizeOperations } from "./normalize-operations.js";
-import { toRequestId } from "./request-id.js";
+import { refusingArchived, toRequestId } from "./request-id.js";
 import type {
   AdminActions,
   ChangesRequest,
@@ -165,7 +165,10 @@ class NodeService extends NodeAdminService implements Service {
       directory: this.#users,
       authenticator: this.authenticator,
       random: this.#deps.random,
-      findRequest: async (requestId) => this.#deps.storage.findRequest?.(requestId),
+      findRequest: refusingArchived(
+        async (id) => this.#deps.storage.findRequest?.(id),
+        this.#deps.clock,
+      ),
       writeNote: (text, requestId) =>
         this.#apply([{ op: "note", text }, CLAIM_MARKER], {
           requestId,

@@ -1,3 +1,4 @@
+import { Attempts } from "../../../pkg/replication/client/attempts.js";
 import { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
 import type { Command, ReplicationError } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
@@ -28,13 +29,29 @@ export class Retrier {
     this.#deployment = deployment;
     const ids = this.#attemptIds;
     const { add } = WriteBatcher.prototype;
-    this.restore = override(WriteBatcher.prototype, {
+    const restoreAdd = override(WriteBatcher.prototype, {
       add(this: WriteBatcher, call, write) {
         const attempt = ids.get(write.data) ?? write.attempt;
         if (attempt !== undefined) ids.set(write.data, attempt);
         add.call(this, call, { ...write, attempt });
       },
     });
+    // Some calls use rounds, as those of a node that has yet to learn of format level 14.
+    const { submit } = Attempts.prototype;
+    const restoreSubmit = override(Attempts.prototype, {
+      submit(this: Attempts, command, ...rest) {
+        const { level } = this;
+        if (command.requestId && !ids.has(command.data) && deployment.random.chance(1, 4))
+          this.level = 0;
+        const receipt = submit.call(this, command, ...rest);
+        this.level = level;
+        return receipt;
+      },
+    });
+    this.restore = () => {
+      restoreAdd();
+      restoreSubmit();
+    };
   }
 
   async request(): Promise<void> {
