@@ -63,3 +63,27 @@ it(
     expect(browser.incidents).toEqual([]);
   },
 );
+
+it(
+  "shows the files of a node without a named database, and verifies it",
+  requires("chromium"),
+  async () => {
+    const browser = await ConsoleBrowser.launch();
+    onTestFinished(() => browser.close());
+    const settings = { NORNICDB_SQLITE_FILE: undefined, NORNICDB_FILES: "data" };
+    const server = await Server.create(settings, { "data/a": "12345" });
+    server.run([
+      "node",
+      "-e",
+      `require("http").createServer().listen(process.env.PORT, "127.0.0.1")`,
+    ]);
+    await server.serves();
+    const page = await browser.open(`http://${server.settings.NORNICDB_ADMIN_ADDR}`);
+    await sees(page.getByRole("article"), "1, 5 bytes");
+    await button(page, "Verify now").click();
+    await button(page.getByRole("dialog"), "Verify").click();
+    await sees(region(page, "Verification"), /^equal$/);
+    expect(await page.getByRole("alert").count()).toBe(0);
+    expect(browser.incidents).toEqual([]);
+  },
+);
