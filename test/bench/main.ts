@@ -7,6 +7,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   failover: () => import("./failover.js"),
   application: () => import("./application.js"),
   files: () => import("./files.js"),
+  requests: () => import("./requests.js"),
   deployment: () => import("./deployment.js"),
   "ha-builds": () => import("./ha-builds.js"),
   "ha-memory": () => import("./ha-memory.js"),

@@ -6,7 +6,6 @@ import { request } from "node:http";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { listProcesses } from "../../../pkg/runtime/node/processes.js";
-import type { Environment } from "../support/processes.js";
 
 const EXAMPLE = path.resolve("examples/deploy/application");
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -19,7 +18,12 @@ export const UNDER_RUN = [
 
 const children = new Set<ChildProcess>();
 
-function launch(program: string, args: readonly string[], cwd: string, settings: Environment = {}) {
+function launch(
+  program: string,
+  args: readonly string[],
+  cwd: string,
+  settings: NodeJS.ProcessEnv = {},
+) {
   mkdirSync(cwd, { recursive: true });
   const env = { ...process.env, ...settings };
   const child = spawn(program, args, { cwd, env, stdio: ["ignore", "ignore", "pipe"] });
@@ -28,7 +32,7 @@ function launch(program: string, args: readonly string[], cwd: string, settings:
   return child.once("close", () => children.delete(child));
 }
 
-export function startApplication(args: readonly string[], cwd: string, env: Environment) {
+export function startApplication(args: readonly string[], cwd: string, env: NodeJS.ProcessEnv) {
   const file = { DATABASE_FILE: "app.db", NORNICDB_SQLITE_FILE: "app.db" };
   return launch(process.execPath, args, cwd, { ...file, ...env });
 }
