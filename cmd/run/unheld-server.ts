@@ -3,12 +3,13 @@ import { PortWatch } from "../../pkg/runtime/node/listening-port.js";
 import { argumentsOf } from "../../pkg/runtime/node/processes.js";
 
 /** A search reads the system's tables of sockets, and a worker may never listen. */
-const INTERVAL_MS = 3_000;
+const INTERVAL = { msMax: 3_000, shareOfAge: 1 / 8 };
 
 /** HO-5: finds a listener of an instance in which the preload holds none. */
 export class UnheldServer {
   readonly #watch: PortWatch;
-  #searchedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #startMs = performance.now();
+  #dueMs = 0;
   #program: string | undefined;
 
   constructor(pids: () => readonly number[] | undefined) {
@@ -20,8 +21,9 @@ export class UnheldServer {
    * @returns the name of the server's program
    */
   async find(isListening: boolean): Promise<string | undefined> {
-    if (isListening || performance.now() - this.#searchedAtMs >= INTERVAL_MS) {
-      this.#searchedAtMs = performance.now();
+    const ageMs = performance.now() - this.#startMs;
+    if (isListening || ageMs >= this.#dueMs) {
+      this.#dueMs = ageMs + Math.min(ageMs * INTERVAL.shareOfAge, INTERVAL.msMax);
       const pid = (await this.#watch.find())?.pid;
       this.#program = pid === undefined ? undefined : path.basename(argumentsOf(pid)[0] ?? "");
     }
