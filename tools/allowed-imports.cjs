@@ -92,7 +92,7 @@ module.exports = {
 
   // Entry points and programs
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
-    files/output storage database/{transfer,session,embedded,wiring}`,
+    files/{output,unlisted} storage database/{transfer,session,embedded,wiring}`,
   "cmd/exit-codes": "",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config data-dir admin wiring database/server

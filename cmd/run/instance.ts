@@ -30,6 +30,7 @@ export interface InstanceDeps {
   readonly files: Pick<ApplicationFiles, "service" | "settle" | "holdOutput">;
   readonly logger: Logger;
   readonly facts: InstanceFacts;
+  readonly variables: Readonly<Record<string, string>>;
   defect(): Observation["defect"];
 }
 
@@ -38,8 +39,6 @@ export class CommandInstance implements Instance {
   readonly exited: Promise<Exit>;
   readonly gone: Promise<void>;
   readonly fence: () => Promise<void>;
-  /** As of the last observation; see `InstanceFacts.unreplicatedWrites`. */
-  unreplicatedWrites: string | undefined;
   readonly #deps: InstanceDeps;
   readonly #launch: ReturnType<HostedNode["clients"]["launch"]>;
   readonly #processes: ProcessGroup;
@@ -57,7 +56,12 @@ export class CommandInstance implements Instance {
     this.#deps = deps;
     this.#launch = clients.launch(term === undefined ? undefined : { term });
     this.#output = deps.files.holdOutput(term);
-    const variables = { ...this.#launch.env, ...facts.env, ...this.#output?.env };
+    const variables = {
+      ...this.#launch.env,
+      ...facts.env,
+      ...deps.variables,
+      ...this.#output?.env,
+    };
     this.#processes = startCommand(command, variables);
     this.exited = this.#processes.exited.then((exit) => ({
       isSuccess: "code" in exit && exit.code === 0,
@@ -100,7 +104,6 @@ export class CommandInstance implements Instance {
 
   async settle(onProgress: () => void): Promise<void> {
     this.#judgeFiles(true, true);
-    this.unreplicatedWrites = undefined;
     const fenced = this.fence();
     if (this.#deps.files.service !== undefined) await this.#endDaemons(onProgress);
     await this.#deps.files.settle(onProgress).finally(() => fenced);
@@ -139,17 +142,11 @@ export class CommandInstance implements Instance {
 
   #judgeFiles(isOpenDue: boolean, isEnded: boolean): void {
     const { facts, logger, defect } = this.#deps;
-    const writes = facts.unreplicatedWrites();
-    if (writes !== undefined && this.unreplicatedWrites === undefined) {
-      const text = `Nothing is replicated: ${writes}. Set NORNICDB_SQLITE_FILE to the application's path`;
-      logger.log("error", "application_unreplicated", text);
-    }
-    this.unreplicatedWrites = writes;
-    if (!isOpenDue || this.#hasWarned || writes !== undefined) return;
+    if (!isOpenDue || this.#hasWarned) return;
     // The supervisor logs a defect while the instance runs.
     const cause = defect()?.cause;
     const ofEnded = isEnded ? `Nothing is replicated: ${cause}` : undefined;
-    const text = cause === undefined ? facts.suspicion(isEnded) : ofEnded;
+    const text = cause === undefined && !isEnded ? facts.suspicion() : ofEnded;
     this.#hasWarned = text !== undefined;
     if (text !== undefined) logger.log("warn", "application_unreplicated", text);
   }

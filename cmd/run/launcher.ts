@@ -1,12 +1,7 @@
 import { existsSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { FILES } from "../../pkg/data-dir/layout.js";
-import { problemIf } from "../../pkg/replication/catalogue.js";
-import {
-  pathDefectIn,
-  reportStateProblems,
-  stateProblemsOf,
-} from "../../pkg/replication/client/state-problems.js";
+import { pathDefectIn, stateProblemsOf } from "../../pkg/replication/client/state-problems.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import type { Observation } from "../../pkg/supervisor/core/state.js";
 import type { Launcher } from "../../pkg/supervisor/instance.js";
@@ -38,9 +33,6 @@ export class CommandLauncher implements Launcher {
   constructor(deps: LauncherDeps) {
     this.#deps = deps;
     this.#file = deps.settings.definition.from;
-    reportStateProblems(deps.hosted.node.replicator, () =>
-      problemIf("application_unreplicated", this.instance?.unreplicatedWrites),
-    );
   }
 
   get hasListened(): boolean {
@@ -69,12 +61,16 @@ export class CommandLauncher implements Launcher {
     const { hosted, files, options, logger } = this.#deps;
     const facts = new InstanceFacts(this.#local("instance"), this.#file);
     const defect = (): Observation["defect"] => this.#defect();
-    files.onInstanceStarted();
+    const variables = files.onInstanceStarted();
     this.instance = new CommandInstance(
-      { clients: hosted.clients, files, options, logger, facts, defect },
+      { clients: hosted.clients, files, options, logger, facts, variables, defect },
       term,
     );
     return this.instance;
+  }
+
+  moveObstacle(): Promise<string | undefined> {
+    return this.#deps.files.moveObstacle();
   }
 
   /** A file that the instance has written has data that no other member has, so the instance stays. */

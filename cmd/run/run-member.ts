@@ -62,7 +62,9 @@ export async function runMember(
     await hosted.close().catch(() => {});
     throw error;
   };
-  const files = await ApplicationFiles.open(hosted, settings, logger).catch(closeAndThrow);
+  const files = await ApplicationFiles.open(hosted, settings, logger, instances === "one").catch(
+    closeAndThrow,
+  );
   const hasTables = async (): Promise<boolean> => (await progressOf(hosted.node)) > 0;
   launcher = new CommandLauncher({ hosted, files, settings, options, logger, hasTables });
   const statement = new AbandonedStatement(hosted, logger);

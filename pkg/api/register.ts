@@ -2,6 +2,8 @@
 
 import { isMainThread } from "node:worker_threads";
 import { holdOutput } from "../files/output/hold-output.js";
+import { guardWrites } from "../files/unlisted/guard-calls.js";
+import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
 import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
@@ -15,6 +17,9 @@ import { exportStartDirectory } from "../wiring/sqlite/start-directory.js";
 // `NODE_OPTIONS` also reaches this package's own commands.
 if (!isOwnProgram()) {
   exportStartDirectory();
+  // These come first, so that they are the last to see a call.
+  guardWrites();
+  guardAddonOpens();
   substituteDrivers();
   substituteNodeSqlite();
   guardAddons();

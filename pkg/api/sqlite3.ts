@@ -2,6 +2,7 @@
 
 import { createRequire } from "node:module";
 import path from "node:path";
+import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
 import { sqlite3Module } from "../sqlite/drivers/sqlite3/module.js";
 import { nodeOf } from "../wiring/sqlite/application/process-node.js";
 
@@ -19,6 +20,7 @@ function loadReal(): unknown {
   }
 }
 
+guardAddonOpens();
 const sqlite3 = sqlite3Module(nodeOf, loadReal);
 
 // biome-ignore lint/style/noDefaultExport: the interface of the package that this replaces

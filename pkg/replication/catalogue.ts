@@ -37,6 +37,10 @@ const NOTICE = { ...WARNING, isReason: true } as const;
 const WAIT = "wait; this ends by itself";
 const REGION_STATUS = "see nornicctl region status";
 const FREE_SPACE = "free disk space, or enlarge the volume";
+const UNLISTED = {
+  severity: "degraded",
+  remedy: "list them in NORNICDB_FILES or NORNICDB_LOCAL_FILES",
+} as const;
 
 /** Every problem and its effects. A cause precedes its consequences, and lists keep this order. */
 export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
@@ -136,12 +140,6 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     check: "application",
     remedy: "if this persists, check the application's output, and restart it",
   },
-  application_unreplicated: {
-    ...CRITICAL,
-    check: "application",
-    remedy:
-      "set NORNICDB_SQLITE_FILE to the application's path; if that file may stay on this machine, list it in NORNICDB_LOCAL_FILES",
-  },
   state_field_missing: {
     ...ERROR,
     isReason: true,
@@ -210,7 +208,8 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   },
   files_behind: { ...WARNING, remedy: WAIT },
   files_set_aside: { ...WARNING, remedy: "see nornicctl files list --set-aside" },
-  files_unlisted: { ...WARNING, remedy: "list them in NORNICDB_FILES or NORNICDB_LOCAL_FILES" },
+  files_refused: UNLISTED,
+  files_unlisted: UNLISTED,
   files_unencrypted: { ...WARNING, remedy: "set NORNICDB_BACKUP_ENCRYPTION_KEY_FILE" },
   no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },
   region_waiting: { ...WARNING, remedy: REGION_STATUS },

@@ -30,6 +30,8 @@ export interface Launcher {
   /** Whether the application has ever listened on `PORT`, as far as this member has stored it. */
   readonly hasListened: boolean;
   rememberServer(): void;
+  /** What a planned move of the running instance would lose. Never rejects. */
+  moveObstacle?(): Promise<string | undefined>;
   /** Whether a program outside the instance, such as that of `run --once`, is in a database call. */
   readonly hasJob: boolean;
 }

@@ -315,6 +315,10 @@ export class Supervisor {
       const defect = pathDefectIn(target?.report?.problems);
       if (defect) return { isEnding: false, refusal: `on ${request.target}, ${defect.cause}` };
       if (!wouldMove(request, await node.replicator.health())) return { isEnding: false };
+      // A takeover from a failing command is a move too, and restores the service.
+      const isFailing = this.#state.failures >= SUPERVISOR_LIMITS.failuresMax;
+      const refusal = isFailing ? undefined : await this.#deps.launcher.moveObstacle?.();
+      if (refusal !== undefined) return { isEnding: false, refusal };
     }
     this.#input({ kind: "move" });
     if (this.#state.move !== undefined && isEnding(this.#state))

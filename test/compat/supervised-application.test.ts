@@ -15,7 +15,7 @@ import {
   releasesFrom,
   unpackReleased,
 } from "../harness/released-files.js";
-import { checkLedger, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
+import { checkLedger, Machine, nextWriter } from "../harness/supervised.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 
 const QUERIES = [
@@ -120,14 +120,21 @@ describe.each(releasesFrom("f225e28f"))("the application's files of %s are intac
   });
 });
 
-it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
+it(`UP-1 WR-4 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
   ...requires("history"),
   timeout: 240_000,
 }, async () => {
   const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
-  const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
+  const logging = `const log = () => {
+      try { require("fs").appendFileSync("debug.log", "line\\n"); }
+      catch (error) { console.log("refused", error.code); }
+    };
+    log(); setInterval(log, 100).unref(); require("./ledger.cjs");`;
+  const machines = (await clusterEnvironments("raft")).map(
+    (env) => new Machine(env, { "logging.cjs": logging }),
+  );
   const start = (machine: Machine, program: string) =>
-    machine.runs.push(machine.node([program, "run", "--", ...LEDGER]));
+    machine.runs.push(machine.node([program, "run", "--", "node", "logging.cjs"]));
   const replace = async (machine: Machine, program: string) => {
     expect(await machine.current.signal("SIGTERM"), machine.current.err).toBe(0);
     start(machine, program);
@@ -140,10 +147,16 @@ it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on thi
   const followers = machines.filter((machine) => machine !== leader);
   for (const machine of [...followers, leader]) await replace(machine, LAUNCHER);
 
-  // The followers are downgraded, so the application moves back to the release.
+  // The next level would refuse the log.
   const upgraded = await nextWriter(machines);
+  const finish = machines.find((one) => one !== upgraded).node([NORNICCTL, "upgrade", "finish"]);
+  expect(await finish.exited).not.toBe(0);
+  expect(finish.err).toMatch(/has written debug\.log.* set NORNICDB_FILES=debug\.log/);
+
+  // The followers are downgraded, so the application moves back to the release.
   for (const machine of machines) if (machine !== upgraded) await replace(machine, released);
   await replace(upgraded, LAUNCHER);
   await nextWriter(machines);
   await checkLedger(machines, upgraded);
+  expect(machines.flatMap(({ runs }) => runs.flatMap((run) => run.printed("refused")))).toEqual([]);
 });

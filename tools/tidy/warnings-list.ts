@@ -15,6 +15,7 @@ const KEPT = "The replaced data is kept, and the warning says where.";
 const MODE = "The writes were unacknowledged or beyond the sync mode's promise, and are kept.";
 const RESOURCES = "A lack of resources delays or fails requests, and changes no result.";
 const CLOCK = "Leases use monotonic clocks, and conflicts that a clock decides are listed.";
+const WRONG_FILE = "A cluster refuses the writes to another database, and to the guard file.";
 const SUPERVISED = "The supervisor restarts or moves the application; its commits are in the log.";
 const ALIAS = "The value takes effect under its proper name.";
 const EXAMINED = "It describes what doctor could examine, and changes nothing.";
@@ -126,6 +127,10 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   sqlite_table_unsupported: "The statements fail instead of letting replicas differ.",
   sqlite_foreign_keys_enforced: "The schema declares these actions, as better-sqlite3 runs them.",
   "belongs to the database in": "The node gets its data from a peer or a backup, or refuses.",
+  files_unlisted: "A cluster refuses the write. Alone, or during an upgrade, doctor fails.",
+  "a database is opened read-only": "No write to it is acknowledged.",
+  application_unreplicated: WRONG_FILE,
+  "so it replicates nothing": WRONG_FILE,
   application_deposed: SUPERVISED,
   application_exited: SUPERVISED,
   application_killed: SUPERVISED,
@@ -336,20 +341,14 @@ export const CHOSEN: Readonly<Record<string, string>> = {
 };
 
 const FILES = "A response can precede the replication of the application's files.";
-const WRONG_FILE = "The application can acknowledge writes to a database that is not replicated.";
 const GUARD = "A job that copies the application's file saves the guard file, and does not fail.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   // An application's files
-  files_unlisted: "A failover loses the files that no setting lists.",
-  "problem files_unlisted": "A failover loses the files that no setting lists.",
   "files has no effect": "Without run, a failover loses the listed files too.",
   file_failed: "A commit succeeds although its file is not replicated.",
   "problem files_behind": FILES,
-  application_unreplicated: WRONG_FILE,
-  "was written, but is not replicated": WRONG_FILE,
-  "so it replicates nothing": WRONG_FILE,
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
 };

@@ -127,7 +127,7 @@ async function awaitService(
     const isElsewhere = view?.leader !== undefined && view.leader !== id && !view.runsEverywhere;
     if (isElsewhere && nowMs - startMs > ELECTION_MS) return `${show(view.leader)} has taken over`;
     servingSinceMs = state === "serving" ? (servingSinceMs ?? nowMs) : undefined;
-    // An application that writes another database may yet open the replicated one.
+    // An application may serve although it was refused a write.
     if (nowMs - (servingSinceMs ?? Number.NaN) >= stable) return problem ? reason : undefined;
     // Such an instance has ceased to serve, hangs, or does not use the replicated database.
     const isDown = (state === "not_serving" && !waiting) || state === "blocked";

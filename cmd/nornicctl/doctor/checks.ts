@@ -4,6 +4,7 @@ import { peekIdentity } from "../../../pkg/data-dir/identity.js";
 import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.js";
 import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { checkStoppedPath } from "../../../pkg/wiring/sqlite/node/application-path.js";
+import { unlistedOfStopped } from "../../../pkg/wiring/sqlite/stopped-writes.js";
 import { withFilesChecked } from "../../check-files.js";
 import type { Client, ClientOptions } from "../client.js";
 import type { Io } from "../io.js";
@@ -86,6 +87,11 @@ function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record
       // A running node reports this as a problem.
       const found = isLocked(directories) ? undefined : await checkStoppedPath(loaded.config);
       return found === undefined ? [] : { name: "file", ...found };
+    },
+    writes: () => {
+      const found = isLocked(directories) ? undefined : unlistedOfStopped(loaded);
+      if (found === undefined) return [];
+      return { name: found.code, status: "fail", detail: found.cause, next: found.remedy };
     },
     "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
     backup: async () => (await import("./backup.js")).checkBackup(loaded.config, await find()),

@@ -1,218 +1,170 @@
-/** Finds the files that the application has written, and that a failover would lose. */
+/** In the node's thread: tells the preload what to refuse, and reports the unlisted writes. */
 
-import { fstatSync, readFileSync } from "node:fs";
-import { lstat, mkdir, opendir, writeFile } from "node:fs/promises";
-import path from "node:path";
-import { sh } from "../../base/shell.js";
-import { replicatedFilesDirectory } from "../../data-dir/layout.js";
-import { problemIf } from "../../replication/catalogue.js";
+import { constants, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { problem } from "../../replication/catalogue.js";
 import type { HealthProblem } from "../../replication/problem.js";
 import type { Cancel, Logger } from "../../runtime/index.js";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { SIDE_FILES } from "../disk/read-disk.js";
+import { processStartMs } from "../../runtime/node/host-process.js";
+import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
 import { FILE_LIMITS } from "../limits.js";
-import { type FileSettings, isInside, ListedPaths } from "../listed-paths.js";
+import { ListedPaths } from "../listed-paths.js";
+import {
+  type Diagnosis,
+  diagnose,
+  formerJournal,
+  isCurrent,
+  uncoveredFindings,
+} from "../unlisted/findings.js";
+import {
+  appendFindings,
+  attempt,
+  encodeFindings,
+  type Finding,
+  POLICY_VARIABLE,
+  type WritePolicy,
+  type WriteState,
+} from "../unlisted/record.js";
+import { scanForChanges } from "../unlisted/scan.js";
 
-/** Version control, caches, and the system's directories below a working directory of `/`. */
-const SKIPPED = /\/\.(git|cache)$|^\/(proc|sys|dev|run|tmp)$/;
-
-/** A list is split at commas and trimmed, takes `*` for a pattern, and has no control characters. */
-const UNLISTABLE = /[,*\p{Cc}]|\s$/u;
-/** A list would trim such a name, or refuse it as shell syntax, unless it begins with `./`. */
-const ODD_START = /^(?=[\s"'~$%])/;
-
-interface Finding {
-  readonly file: string;
-  /** The path to list. */
-  readonly cover: string;
-}
+/** The state is overwritten in place, which a full disk allows. */
+const STATE_BYTES = 128;
+/** The log names the first paths, and `doctor` all of them. */
+const LOGGED_MAX = 10;
 
 export class UnlistedFiles {
-  readonly #settings: FileSettings;
-  readonly #paths: ListedPaths;
+  readonly #policy: WritePolicy;
+  readonly #stateOf: () => WriteState;
   readonly #logger: Logger;
-  readonly #directory: string;
-  readonly #databaseDirectory: string;
-  /** A key is written only once, so a finding must outlast its instance and this process. */
-  readonly #store: string;
-  #found: readonly Finding[];
+  /** The start of the running instance. */
   #sinceMs: number | undefined;
-  #cancelScan: Cancel | undefined;
-  #scanning: Promise<void> = Promise.resolve();
-  #reported = new Set<string>();
+  #cancelTicks: Cancel | undefined;
+  #published = "";
+  #journal: { readonly stamp: string; readonly findings: readonly Finding[] } | undefined;
+  #latest: { readonly key: string; readonly diagnosis: Diagnosis | undefined } | undefined;
+  readonly #logged = new Set<string>();
 
-  constructor(settings: FileSettings, logger: Logger) {
-    this.#settings = settings;
-    this.#paths = new ListedPaths(settings);
+  constructor(policy: WritePolicy, stateOf: () => WriteState, logger: Logger) {
+    this.#policy = policy;
+    this.#stateOf = stateOf;
     this.#logger = logger;
-    this.#directory = canonicalPath(settings.directory);
-    this.#databaseDirectory = settings.database
-      ? path.dirname(canonicalPath(settings.database))
-      : this.#directory;
-    this.#store = path.join(replicatedFilesDirectory(settings), "unlisted.json");
-    this.#found = readFindings(this.#store).filter(({ file }) => !this.#isCovered(file));
+    attempt(() => this.#forgetPast());
   }
 
-  onInstanceStarted(): void {
+  /**
+   * Call before the application's processes start, or without `run` when the database is set up.
+   * @returns their variables
+   */
+  watch(): Record<string, string> {
     this.#sinceMs = systemClock.wallMs();
-    const scanAfter = (delayMs: number): void => {
-      this.#cancelScan?.();
-      this.#cancelScan = systemTimers.after(delayMs, () => {
-        void this.scan();
-        scanAfter(Math.min(2 * delayMs, FILE_LIMITS.scanIntervalMsMax));
-      });
+    const tick = (): void => {
+      this.#publish();
+      if (this.#journal?.stamp !== this.#journalStamp()) this.#diagnose();
     };
-    scanAfter(FILE_LIMITS.firstScanMs);
+    tick();
+    this.#cancelTicks ??= repeatInBackground(FILE_LIMITS.tickMs, tick);
+    return { [POLICY_VARIABLE]: JSON.stringify({ ...this.#policy, state: this.#stateOf() }) };
   }
 
-  async onInstanceEnded(): Promise<void> {
-    this.#cancelScan?.();
-    const scanned = this.scan();
+  unwatch(): void {
+    this.#cancelTicks?.();
+    this.#cancelTicks = undefined;
     this.#sinceMs = undefined;
-    await scanned;
+    this.#diagnose();
   }
 
-  /** Never rejects. Without an instance, it only forgets the files that have gone. */
-  scan(): Promise<void> {
-    const sinceMs = this.#sinceMs;
-    this.#scanning = this.#scanning.then(() => this.#update(sinceMs)).catch(() => {});
-    return this.#scanning;
+  /** A standalone run is the source of the settings, which `doctor` may print after its stop. */
+  async onInstanceEnded(): Promise<void> {
+    const scanned = this.#policy.mayRefuse ? undefined : this.scan();
+    this.unwatch();
+    await scanned;
+    this.#diagnose();
+  }
+
+  /** Never rejects. Does nothing without an instance. */
+  async scan(): Promise<void> {
+    const { settings, journal } = this.#policy;
+    const atMs = this.#sinceMs;
+    if (atMs === undefined) return;
+    const scan = async (): Promise<void> => {
+      const files = await scanForChanges(settings, new ListedPaths(settings), atMs);
+      const known = new Set(this.#findings().map(({ file }) => file));
+      const added = files.filter((one) => !known.has(one)).slice(0, FILE_LIMITS.unlistedKeptMax);
+      appendFindings(
+        journal,
+        added.map((file) => ({ file, kind: "scanned", atMs })),
+      );
+    };
+    await scan().catch(() => {});
+    this.#latest = undefined;
   }
 
   problems(): HealthProblem[] {
-    if (this.#found.length === 0) return [];
-    return problemIf("files_unlisted", this.#cause(), { remedy: { text: this.#remedy() } });
+    const found = this.#diagnose();
+    return found ? [problem(found.code, found.cause, { remedy: { text: found.remedy } })] : [];
   }
 
-  #isCovered(file: string): boolean {
-    return this.#paths.isListed(file) || this.#paths.isLeftOut(file);
+  /** WR-3: why the application must stay on this member. */
+  async moveObstacle(): Promise<string | undefined> {
+    if (!this.#stateOf().hasLevel) return undefined;
+    await this.scan();
+    const found = this.#diagnose();
+    return found?.wouldLose ? found.cause : undefined;
   }
 
-  async #update(sinceMs: number | undefined): Promise<void> {
-    const found = new Map<string, Finding>();
-    for (const one of this.#found) if (await statOf(one.file)) found.set(one.file, one);
-    for (const one of sinceMs === undefined ? [] : await this.#findChanged(sinceMs))
-      if (!found.has(one.file)) found.set(one.file, one);
-    const before = JSON.stringify(this.#found);
-    // One file of each path to list comes first, so that the limit drops no path.
-    const covers = new Set<string>();
-    const [first, further]: [Finding[], Finding[]] = [[], []];
-    for (const one of found.values()) {
-      (covers.has(one.cover) ? further : first).push(one);
-      covers.add(one.cover);
+  /** WR-4: what the next format level would refuse. */
+  upgradeObstacle(): string | undefined {
+    const found = this.#policy.mayRefuse && !this.#stateOf().hasLevel && this.#diagnose();
+    return found ? `${found.cause}; ${found.remedy}` : undefined;
+  }
+
+  /** A new start may have another release, so only the files that exist outlast it. */
+  #forgetPast(): void {
+    const { journal } = this.#policy;
+    const former = formerJournal(this.#policy);
+    if (!existsSync(journal) && !existsSync(former)) return;
+    const startMs = processStartMs();
+    const kept = uncoveredFindings(this.#policy).filter(
+      (one) =>
+        one.atMs >= startMs || (one.kind !== "refused" && isCurrent(one) && existsSync(one.file)),
+    );
+    writeFileSync(`${journal}.tmp`, encodeFindings(kept), { mode: 0o600 });
+    renameSync(`${journal}.tmp`, journal);
+    rmSync(former, { force: true });
+  }
+
+  #publish(): void {
+    const text = JSON.stringify(this.#stateOf()).padEnd(STATE_BYTES);
+    if (text === this.#published) return;
+    attempt(() => {
+      const flag = (constants.O_WRONLY | constants.O_CREAT) as never;
+      writeFileSync(this.#policy.stateFile, text, { flag, mode: 0o600 });
+      this.#published = text;
+    });
+  }
+
+  #journalStamp(): string {
+    const stats = attempt(() => statSync(this.#policy.journal, { throwIfNoEntry: false }));
+    return `${stats?.size} ${stats?.mtimeMs}`;
+  }
+
+  #findings(): Finding[] {
+    const stamp = this.#journalStamp();
+    if (this.#journal?.stamp !== stamp)
+      this.#journal = { stamp, findings: attempt(() => uncoveredFindings(this.#policy)) ?? [] };
+    return this.#journal.findings.filter(isCurrent);
+  }
+
+  /** Every health report calls this, so the result is kept until a finding or a scan. */
+  #diagnose(): Diagnosis | undefined {
+    const findings = this.#findings();
+    const key = `${this.#journal?.stamp} ${findings.length}`;
+    if (this.#latest?.key === key) return this.#latest.diagnosis;
+    const diagnosis = diagnose(this.#policy, findings);
+    this.#latest = { key, diagnosis };
+    if (diagnosis && !this.#logged.has(diagnosis.remedy) && this.#logged.size < LOGGED_MAX) {
+      this.#logged.add(diagnosis.remedy);
+      this.#logger.log("warn", "files_unlisted", `[files] ${diagnosis.cause}: ${diagnosis.remedy}`);
     }
-    this.#found = [...first, ...further].slice(0, FILE_LIMITS.unlistedKeptMax);
-    if ([...covers].some((cover) => !this.#reported.has(cover)))
-      this.#logger.log("warn", "files_unlisted", `[files] ${this.#cause()}: ${this.#remedy()}`);
-    this.#reported = new Set([...this.#reported, ...covers]);
-    if (JSON.stringify(this.#found) === before) return;
-    await mkdir(path.dirname(this.#store), { recursive: true, mode: 0o700 });
-    await writeFile(this.#store, JSON.stringify(this.#found), { mode: 0o600 });
-  }
-
-  /** Breadth first, so that the limit leaves out only the deepest files. */
-  async #findChanged(sinceMs: number): Promise<Finding[]> {
-    const directories = new Set([this.#databaseDirectory, this.#directory]);
-    const changed: string[] = [];
-    const withOlderFiles = new Set<string>();
-    const outputs = outputInodes();
-    let count = 0;
-    for (const directory of directories) {
-      for await (const entry of (await opendir(directory).catch(() => undefined)) ?? []) {
-        const file = path.join(directory, entry.name);
-        count += 1;
-        if (count > FILE_LIMITS.scannedEntriesMax) break;
-        if (this.#isCovered(file) || SKIPPED.test(file)) continue;
-        if (entry.isDirectory()) directories.add(file);
-        const stats = entry.isFile() ? await statOf(file) : undefined;
-        if (stats === undefined || outputs.includes(`${stats.dev} ${stats.ino}`)) continue;
-        if (stats.mtimeMs >= sinceMs && stats.ctimeMs >= sinceMs) changed.push(file);
-        else if (!entry.name.startsWith(".")) withOlderFiles.add(directory);
-      }
-      if (count > FILE_LIMITS.scannedEntriesMax) break;
-    }
-    const files = new Set(await Promise.all(changed.sort().map(withoutSideFile)));
-    return [...files]
-      .filter((file) => file !== undefined && !this.#isCovered(file))
-      .map((file = "") => ({ file, cover: this.#coverOf(file, withOlderFiles) }));
-  }
-
-  /** The highest directory that seems to hold only data, and not the files of a release. */
-  #coverOf(file: string, withOlderFiles: ReadonlySet<string>): string {
-    const [own, database] = [this.#directory, this.#databaseDirectory];
-    if (isInside(file, database) && !isInside(own, database)) return database;
-    let cover = isInside(file, own) ? own : database;
-    for (const name of path.relative(cover, path.dirname(file)).split(path.sep)) {
-      if (name === "") return file;
-      cover = path.join(cover, name);
-      if (!withOlderFiles.has(cover)) break;
-    }
-    return cover;
-  }
-
-  #show(file: string): string {
-    return isInside(file, this.#directory) ? path.relative(this.#directory, file) : file;
-  }
-
-  #cause(): string {
-    const names = this.#found
-      .slice(0, FILE_LIMITS.namedMax)
-      .map(({ file }) => sh`${this.#show(file)}`);
-    const others = this.#found.length > names.length ? " and more" : "";
-    return `the application has written ${names.join(", ")}${others}, which a failover would lose`;
-  }
-
-  #remedy(): string {
-    const all = [...new Set(this.#found.map(({ cover }) => cover))];
-    const covers = all.filter((one) => !UNLISTABLE.test(this.#show(one)));
-    const isOutermost = (one: string): boolean =>
-      !covers.some((other) => other !== one && isInside(one, other));
-    const added = covers.filter(isOutermost).map((one) => this.#show(one).replace(ODD_START, "./"));
-    const kept = this.#paths.roots.filter(({ absolute }) => isOutermost(absolute));
-    const list = (names: readonly string[]): string => [...names, ...added].join();
-    const replicated = sh`NORNICDB_FILES=${list(kept.map(({ name }) => name))}`;
-    const local = sh`NORNICDB_LOCAL_FILES=${list(this.#settings.local)}`;
-    const unlistable = all.filter((one) => !covers.includes(one)).slice(0, FILE_LIMITS.namedMax);
-    return [
-      unlistable.length > 0 &&
-        `no list can name ${sh`${unlistable.map((one) => this.#show(one))}`}, so have the application use another name or a listed directory`,
-      added.length > 0 &&
-        `set ${replicated} on every member, or for files that need not survive, ${local}`,
-    ]
-      .filter(Boolean)
-      .join("; ");
-  }
-}
-
-function statOf(file: string): Promise<Awaited<ReturnType<typeof lstat>> | undefined> {
-  return lstat(file).catch(() => undefined);
-}
-
-/** A write of another database is named by that database. A read changes only its index. */
-async function withoutSideFile(file: string): Promise<string | undefined> {
-  const suffix = SIDE_FILES.find((one) => file.endsWith(one));
-  const main = suffix && file.slice(0, -suffix.length);
-  if (!main || (await statOf(main)) === undefined) return file;
-  return suffix !== "-shm" && (await statOf(file))?.size ? main : undefined;
-}
-
-/** The files to which the output of `run` is redirected. */
-function outputInodes(): string[] {
-  return [1, 2].flatMap((descriptor) => {
-    try {
-      const { dev, ino } = fstatSync(descriptor);
-      return `${dev} ${ino}`;
-    } catch {
-      return [];
-    }
-  });
-}
-
-function readFindings(store: string): Finding[] {
-  try {
-    return [...JSON.parse(readFileSync(store, "utf8"))];
-  } catch {
-    return [];
+    return diagnosis;
   }
 }

@@ -4,6 +4,7 @@ import type { Mode } from "../replicator.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { withPlannedMove } from "./planned-move.js";
 import type { ReplicatorClient } from "./replicator-client.js";
+import { checkUpgradeObstacles } from "./upgrade-obstacles.js";
 
 /**
  * Sends an admin command to the local node. Undefined arguments are omitted.
@@ -21,6 +22,7 @@ export async function sendAdminCommand(
   const defined = Object.fromEntries(
     Object.entries(args).filter(([, value]) => value !== undefined),
   );
+  if (action === "finish upgrade") await checkUpgradeObstacles(replicator);
   return withPlannedMove(replicator, action, defined, () =>
     replicator.order(sentAs?.[mode] ?? action, defined, { timeoutMs }),
   );

@@ -30,8 +30,8 @@ const OF_APPLICATION: readonly ProblemCode[] = [
   "application_failed",
   "application_starting",
   "application_not_serving",
-  "application_unreplicated",
   "application_unstable",
+  "files_refused",
   "sqlite_file_replaced",
 ];
 

@@ -36,7 +36,7 @@ export interface ModeHost<State, I> {
   readonly handlers: Handlers<RequestsWith<{ servedBy: "node" }>>;
   readonly tickets: TicketBook;
   input(input: Input | I): void;
-  readonly queue: WriteQueue;
+  readonly queue: Pick<WriteQueue, "admit" | "advance">;
   /** Proposes writes to this node's core. They bypass the mode's conditions, but not the node's. */
   append(writes: readonly Write[]): void;
   state(): State;

@@ -55,11 +55,17 @@ it("DR-40 a late forwarded write is refused with all other forwarded ones", asyn
   const deadlineMs = time.monotonicMs() + 100;
   queue.admit([write("late", { deadlineMs }), write("own", { call: 1 }), write("forwarded")]);
   await time.advance(100);
-  queue.admit([write("accepted")]);
-  queue.expire();
   condition.verdict = "pass";
   queue.advance();
-  expect(events).toEqual(["late NO_LEADER", "forwarded NO_LEADER", "accepted NO_LEADER", "own"]);
+  expect(events).toEqual(["late NO_LEADER", "forwarded NO_LEADER", "own"]);
+});
+
+it("DR-40 a forwarded write does not pass one that its own arrival finds late", async () => {
+  const { time, queue, events, write } = open([holding()]);
+  queue.admit([write("late", { deadlineMs: time.monotonicMs() + 100 })]);
+  await time.advance(100);
+  queue.admit([write("next"), write("own", { call: 1 })]);
+  expect([events, queue.size]).toEqual([["late NO_LEADER", "next NO_LEADER"], 1]);
 });
 
 it("BK-17 a write that times out has requested the backup's activation, and setup needs none", () => {

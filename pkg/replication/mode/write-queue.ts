@@ -55,7 +55,14 @@ export class WriteQueue {
 
   /** @param from - the number of conditions that the writes bypass */
   admit(writes: readonly Write[], from = 0): void {
+    const isDue = this.size > 0 && this.#clock.monotonicMs() >= this.#dueMs;
+    const timeout = isDue ? this.expire() : undefined;
     let passing = writes;
+    // DR-40: their message was accepted just before its predecessor was refused.
+    if (timeout !== undefined && from === 0) {
+      refuse(writes.filter(isForwarded), timeout);
+      passing = writes.filter((write) => !isForwarded(write));
+    }
     for (let at = from; at < this.#stages.length; at += 1) {
       const stage = this.#stages[at] as Stage;
       if (passing.length === 0 && stage.held.length === 0) continue;
@@ -67,29 +74,33 @@ export class WriteQueue {
     if (this.size > 0) for (const stage of this.#stages) this.#await(stage);
   }
 
-  /** Checks the conditions again. Called after each step of the core. */
+  /** Checks the deadlines and the conditions again. Called after each step of the core. */
   advance(): void {
     if (this.size > 0) this.admit([]);
   }
 
   /**
    * Refuses the writes whose deadline has passed. DR-40: a follower may retry its write, which no
-   * later one may then pass, so all forwarded writes are refused with it. Never call this while a
-   * forwarded message is on its way to `admit`: it has been accepted, and would pass them.
+   * later one may then pass, so all forwarded writes are refused with it.
    * @param calls - those whose deadline has passed on the client's clock
+   * @returns the error of the forwarded writes, if it has refused any
    */
-  expire(calls?: ReadonlySet<number>): void {
+  expire(calls?: ReadonlySet<number>): ReplicationError | undefined {
     const nowMs = this.#clock.monotonicMs();
-    if (calls === undefined && nowMs < this.#dueMs) return;
     const all = this.#stages.flatMap(({ held }) => held);
     const isAnyForwarded = all.some((one) => one.untilMs <= nowMs && isForwarded(one.write));
     const isLate = ({ write, untilMs }: Held): boolean =>
       untilMs <= nowMs || (isForwarded(write) ? isAnyForwarded : !!calls?.has(write.call ?? 0));
     this.#dueMs = all.reduce((ms, one) => (isLate(one) ? ms : Math.min(ms, one.untilMs)), Infinity);
+    let ofForwarded: ReplicationError | undefined;
     for (const stage of this.#stages) {
       const late = this.#take(stage, isLate);
-      if (late.length > 0) refuse(late, timedOut(stage.condition.reason()));
+      if (late.length === 0) continue;
+      const error = timedOut(stage.condition.reason());
+      if (late.some(isForwarded)) ofForwarded = error;
+      refuse(late, error);
     }
+    return ofForwarded;
   }
 
   /** Holds or refuses the writes to which the condition applies. @returns the others */

@@ -488,9 +488,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
 
   #scheduleTick(): void {
     const { timers, timing, clock } = this.#deps;
-    const { queue } = this.host;
     this.#ticking = timers.after(timing.tickMs, () => {
-      if (queue.size > 0) queue.expire();
       this.input();
       const nowMs = clock.monotonicMs();
       this.initialLevel.advance();

@@ -1,6 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { Config, LoadedConfig } from "../../config/index.js";
 import type { FileSettings } from "../../files/listed-paths.js";
+import { defaultLocalPaths } from "../../files/unlisted/policy.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
 
@@ -20,6 +21,7 @@ export function fileSettings(
     directory: START_DIRECTORY,
     listed: values.files ?? [],
     local: values.local_files ?? [],
+    ...defaultLocalPaths(),
     database,
     hasPlainBackup:
       Boolean(backup) && !values["backup.encryption_key"] && !values["backup.encryption_key_file"],

@@ -9,6 +9,7 @@ print(`started ${process.pid}`);
 if (release === "throws") throw new Error("a bad release");
 if (release === "exits") process.exit(0);
 
+if (release === "logging") require("node:fs").appendFile("debug.log", "started\n", () => {});
 const db = require("better-sqlite3")(release === "mistyped" ? "App.db" : "app.db");
 db.exec("CREATE TABLE IF NOT EXISTS visits (v)");
 const insert = db.prepare("INSERT INTO visits VALUES (?)");

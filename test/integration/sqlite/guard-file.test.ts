@@ -185,7 +185,7 @@ it.for([
   },
 );
 
-it("warns of each other database that is written, unless it may stay local", async () => {
+it("reports each other database that is written, unless it may stay local", async () => {
   const app = project({
     "app.cjs": `const Database = require("better-sqlite3");
       require("fs").mkdirSync("cache");
@@ -196,5 +196,5 @@ it("warns of each other database that is written, unless it may stay local", asy
   });
   new Database(app.at("read.db")).exec("PRAGMA journal_mode = WAL; CREATE TABLE t (v)").close();
   const { exit, err } = await app.run({ NORNICDB_LOCAL_FILES: "cache,session-*.db" });
-  expect([exit, err.match(/[\w-]+\.db(?= was written)/g)]).toEqual([0, ["budget.db"]]);
+  expect([exit, err.match(/(?<=has written ).*(?=, which)/g)]).toEqual([0, ["budget.db"]]);
 });

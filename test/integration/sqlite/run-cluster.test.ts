@@ -111,7 +111,9 @@ it(
       db.exec("INSERT INTO t VALUES (1)");
       console.log("serving"); setInterval(() => {}, 1000);`,
     };
-    const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env, files));
+    const machines = (await clusterEnvironments("raft", { NORNICDB_LOCAL_FILES: "tried" })).map(
+      (env) => new Machine(env, files),
+    );
     const runs = machines.map((one) => one.run(["node", "app.cjs"], ["--instances", "all"]));
     for (const run of runs) await run.prints("serving");
     const failures = runs.map(({ err }) => err.split("[application_failed]").length - 1);

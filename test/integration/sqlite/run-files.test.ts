@@ -142,44 +142,6 @@ it("a stop waits for a large file that takes longer than the writes of an instan
   expect(statSync(machine.at("large")).size).toBe(150e6);
 });
 
-it("names the files that a failover would lose, with the setting that covers them", async () => {
-  const files = {
-    "public/index.html": "",
-    "app.cjs": `const fs = require("fs");
-      require("better-sqlite3")("state/app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");
-      fs.mkdirSync("public/uploads/2027", { recursive: true });
-      fs.mkdirSync(".cache", { recursive: true });
-      for (const name of ["state/key", "public/uploads/2027/a.png", "debug.log", ".cache/a"])
-        if (!fs.existsSync(name)) fs.writeFileSync(name, "x");
-      ${STAY}`,
-    "state/.keep": "",
-  };
-  const settings = { NORNICDB_SQLITE_FILE: "state/app.db", NORNICDB_LOCAL_FILES: "*.log" };
-  const machine = new Machine(settings, files);
-  await machine.run(["node", "app.cjs"]).prints("running");
-  const doctor = await nornicctl(machine, "doctor");
-  expect(doctor.text).toContain("written public/uploads/2027/a.png, state/key, which a failover");
-  expect(doctor.text).toContain("NORNICDB_FILES=public/uploads,state on every member");
-  await machine.current.prints("[files_unlisted]");
-  // The key is not written again.
-  await machine.current.signal("SIGTERM");
-  await machine.run(["node", "app.cjs"]).prints("running");
-  expect(await nornicctl(machine, "status")).toEqual({
-    exit: 0,
-    text: expect.stringContaining("state/key"),
-  });
-
-  await machine.current.signal("SIGTERM");
-  Object.assign(settings, { NORNICDB_FILES: "public/uploads,state" });
-  await machine.run(["node", "app.cjs"]).prints("running");
-  expect((await nornicctl(machine, "doctor")).text).not.toContain("files_unlisted");
-  expect((await nornicctl(machine, "files", "list")).text.match(/^\S+(?= +file)/gm)).toEqual([
-    "public/uploads/2027/a.png",
-    "state/.keep",
-    "state/key",
-  ]);
-});
-
 it("offers a setting that a shell reads as the files' names, and prints no control character", async () => {
   const listable = ["$(touch x).pdf", "User Uploads/a", "it's", "\u202efdp.exe"];
   const names = JSON.stringify([...listable, "Smith, Ann.pdf", "\x1b[2Jb"]);

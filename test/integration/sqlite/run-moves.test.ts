@@ -115,7 +115,7 @@ it("a rollout returns to the previous release if the new one fails, and stays if
   const rollout = () => other.ctl("rollout", canary.id, "--stable", "1s");
   for (const [release, cause] of [
     ["throws", "exited with code 1"],
-    ["mistyped", "App.db"],
+    ["logging", "may not write debug.log"],
   ]) {
     await restart(canary, release);
     const { starts } = leader;

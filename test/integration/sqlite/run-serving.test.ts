@@ -70,19 +70,11 @@ it("RN-10 an application that writes its path without the preload does not serve
   expect(await server.ctl("doctor")).toMatch(/^exit 2\n.*fail +sqlite_file_replaced/s);
 });
 
-it("an application that writes only another database serves, but is not ready", async () => {
+it("a standalone application that writes only another database serves, and fails doctor", async () => {
   const server = await Server.create({}, { release: "mistyped" });
-  await server.run(SERVER).prints("Nothing is replicated: the application writes");
+  await server.run(SERVER).prints("the application has written App.db");
   await server.serves();
-  expect(await server.passes("/readyz")).toBe(false);
-  expect(await server.ctl("doctor")).toMatch(/^exit 2\n.*application_unreplicated .*App\.db/s);
-  expect(await server.current.signal("SIGTERM")).toBe(0);
-
-  const env = { NORNICDB_LOCAL_FILES: "App.db" };
-  const listed = await Server.create(env, { release: "mistyped" });
-  listed.run(SERVER);
-  await listed.serves();
-  expect(await listed.passes("/readyz")).toBe(true);
+  expect(await server.ctl("doctor")).toMatch(/^exit 2\n.*fail +files_unlisted .*App\.db/s);
 });
 
 it("RN-5 says why it ends, and judges the steps of a command together", async () => {
@@ -99,7 +91,4 @@ it("RN-5 says why it ends, and judges the steps of a command together", async ()
   expect(await run.exited).toBe(0);
   expect(run.err).toContain("exited with code 0, so this member stops");
   expect(run.err).not.toContain("has not opened");
-  const mistaken = new Machine({}, files).run(["sh", "-c", "node step.cjs && node cache.cjs"]);
-  await mistaken.exited;
-  expect(mistaken.err).toMatch(/has not opened .*app\.db.* It has opened .*cache\.db/);
 });

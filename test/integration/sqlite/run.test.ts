@@ -200,7 +200,7 @@ it("runs no command without a database, says why, and stops while it waits for o
 });
 
 it("runs one instance under the launcher, and another after a kill", async () => {
-  const machine = new Machine();
+  const machine = new Machine({ NORNICDB_LOCAL_FILES: "upload" });
   const flags = `--run --cluster-port ${await freePorts(3)} --http-port 0 --port 0`.split(" ");
   machine.write(
     "app.cjs",

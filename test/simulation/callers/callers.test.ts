@@ -41,10 +41,6 @@ it.each([1_362, 1_365])("UP-4 a stop right after the first write pauses none: %d
   expect((await runSeed("ha_standby", seed)).violations).toEqual([]);
 });
 
-it("DR-51 no forwarded write passes those that a new leader refuses at their deadline", async () => {
-  expect((await runSeed("raft", 128)).violations).toEqual([]);
-});
-
 it("TR-54 a node that was cut off reconnects to its leader once another member reaches it", async () => {
   expect((await runSeed("raft", 1_503, { fault: "silence" })).violations).toEqual([]);
 });

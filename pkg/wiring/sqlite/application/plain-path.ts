@@ -5,10 +5,11 @@ import { sqliteFile } from "../../../data-dir/layout.js";
 import { createEmptyFile } from "../../../sqlite/adoption/guard/path-guard.js";
 import { SqliteError } from "../../../sqlite/errors.js";
 import { connect } from "../../../sqlite/file/connection.js";
+import { pathOf } from "../../../sqlite/file/path-of.js";
 import { isAdoptable } from "../../../sqlite/writer/adopt.js";
 import { loadApplicationSettings } from "../../settings/application-settings.js";
 import { fromStartDirectory, START_DIRECTORY } from "../start-directory.js";
-import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
+import { isSamePath, replicatedFile } from "./replicated-path.js";
 
 /**
  * Called with each name that a real driver opens.

@@ -1,7 +1,12 @@
 /** How a thread that uses the drivers reaches the machine's node, from its first open or listen on. */
 
+import { existsSync } from "node:fs";
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
+import { sqliteFile } from "../../../data-dir/layout.js";
+import { adoptPolicy, checkDatabase } from "../../../files/unlisted/guard-calls.js";
+import { writePolicy } from "../../../files/unlisted/policy.js";
+import type { WritePolicy } from "../../../files/unlisted/record.js";
 import {
   beforeEndingSignal,
   beforeProcessExit,
@@ -11,13 +16,13 @@ import { checkSqliteBinary } from "../../../runtime/node/sqlite.js";
 import { withHint } from "../../../sqlite/drivers/errors.js";
 import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.js";
 import type { DriverNode } from "../../../sqlite/drivers/node.js";
+import { pathOf } from "../../../sqlite/file/path-of.js";
 import { applicationSettings } from "../application-settings.js";
 import { supervisedNode } from "../client-variables.js";
 import { standardErrorLogger } from "../standard-error-logger.js";
 import { type StartedNode, startDriverNode } from "../thread/start-driver-node.js";
-import { watchOtherFile } from "./other-files.js";
 import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
-import { isSamePath, pathOf, replicatedFile } from "./replicated-path.js";
+import { isSamePath, replicatedFile } from "./replicated-path.js";
 
 let started: StartedNode | undefined;
 
@@ -35,7 +40,8 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
     );
   if (file === undefined || !isSamePath(opened, file)) {
     recordOtherOpen(path.resolve(opened));
-    if (!isCopy) watchOtherFile(path.resolve(opened));
+    if (supervisedNode() === undefined) adoptPolicy(policyWithoutRun);
+    if (isCopy) checkDatabase(filename, "copy");
     return undefined;
   }
   recordReplicatedOpen();
@@ -43,6 +49,13 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
   checkSqliteBinary();
   started ??= start(file);
   return started.node;
+}
+
+/** Until the node has run, only a member without data can know that its cluster is new. */
+function policyWithoutRun(): WritePolicy {
+  const { files, config } = applicationSettings(process.env);
+  const hasLevel = !existsSync(sqliteFile(config));
+  return writePolicy(files, { canList: false, mode: config.mode, hasLevel });
 }
 
 /**

@@ -1,7 +1,6 @@
 /** Decides whether a name that an application opens is the file in the setting `sqlite_file`. */
 
 import path from "node:path";
-import { unescape as percentDecode } from "node:querystring";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { loadSettings } from "../../settings/load-settings.js";
 import { supervisedNode } from "../client-variables.js";
@@ -19,15 +18,6 @@ export function replicatedFile(): string | undefined {
     : env.NORNICDB_SQLITE_FILE || loadSettings({ env }).config.sqliteFile;
   configured = given && fromStartDirectory(given);
   return configured;
-}
-
-/** @returns the path in a file name or `file:` URI; undefined for a database in memory */
-export function pathOf(filename: string): string | undefined {
-  const [, uriPath, query] = /^file:(?:\/\/[^/]*)?([^?#]*)\??([^#]*)/.exec(filename) ?? [];
-  if (new URLSearchParams(query).get("mode") === "memory") return undefined;
-  const name =
-    uriPath === undefined ? filename : percentDecode(uriPath).replace(/^\/(?=\w:\/)/, "");
-  return name === "" || name === ":memory:" ? undefined : name;
 }
 
 export function isSamePath(a: string, b: string): boolean {

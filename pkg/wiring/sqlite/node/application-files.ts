@@ -4,13 +4,10 @@ import { localSocket } from "../../../data-dir/layout.js";
 import { ListedPaths } from "../../../files/listed-paths.js";
 import { type OutputDeps, OutputService } from "../../../files/node/output-service.js";
 import type { FileService } from "../../../files/node/service.js";
-import { UnlistedFiles } from "../../../files/node/unlisted.js";
+import type { UnlistedFiles } from "../../../files/node/unlisted.js";
 import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
-import {
-  reportStateProblems,
-  stateProblemsOf,
-} from "../../../replication/client/state-problems.js";
+import { stateProblemsOf } from "../../../replication/client/state-problems.js";
 import { LEVEL_NEWEST } from "../../../replication/ports/format-level.js";
 import type { Logger } from "../../../runtime/index.js";
 import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
@@ -18,6 +15,7 @@ import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
 import type { HostedNode } from "./application-node.js";
+import { reportUnlistedFiles } from "./unlisted-files.js";
 
 interface NodeDeps {
   readonly node: SqliteNode;
@@ -64,7 +62,6 @@ export class ApplicationFiles {
     this.#unlisted = unlisted;
     this.#replicator = replicator;
     registered.set(replicator, this);
-    reportStateProblems(replicator, () => unlisted.problems());
     replicator.memberCalls.serve(SCAN_TOPIC, () => unlisted.scan());
     replicator.memberCalls.serve(
       FILES_TOPIC,
@@ -80,9 +77,11 @@ export class ApplicationFiles {
     { node, machine, clients, ready, outputLinks }: NodeDeps,
     { files: settings, config, isFilesAsync }: ApplicationSettings,
     logger: Logger,
+    canList: boolean,
   ): Promise<ApplicationFiles> {
     const { replicator } = node;
-    const unlisted = new UnlistedFiles(settings, logger);
+    const usage = () => applicationFilesOf(replicator)?.service?.status;
+    const unlisted = reportUnlistedFiles({ node, machine, settings, logger, canList, usage });
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
     const { FileService } = await import("../../../files/node/service.js");
     const { sender } = node.connectionDeps;
@@ -126,9 +125,14 @@ export class ApplicationFiles {
     if (term !== undefined) await this.service?.prepare(term, signal);
   }
 
-  onInstanceStarted(): void {
+  /** @returns variables for the instance's processes */
+  onInstanceStarted(): Record<string, string> {
     this.service?.onInstanceStarted();
-    this.#unlisted.onInstanceStarted();
+    return this.#unlisted.watch();
+  }
+
+  moveObstacle(): Promise<string | undefined> {
+    return this.#unlisted.moveObstacle();
   }
 
   /** See `FileService.settle`. */

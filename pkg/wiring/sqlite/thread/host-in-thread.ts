@@ -1,6 +1,7 @@
 import type { Hello } from "../../../sqlite/drivers/link/frames.js";
 import type { ConnectionEvents, NodeConnection } from "../../../sqlite/drivers/link/link.js";
 import { hostApplicationNode } from "../node/application-node.js";
+import { reportUnlistedFiles } from "../node/unlisted-files.js";
 import { threadLogger } from "./thread-logger.js";
 import { type DriversRole, type Post, unpackConfig } from "./thread-messages.js";
 
@@ -15,9 +16,14 @@ export async function hostInThread(
   const config = { ...unpackConfig(host.config), lockTimeoutMs: 0 };
   const definition = { ...host.definition, transactions: {} };
   const settings = { ...host, config, definition, logger: threadLogger(post) };
-  const { node, clients, started, close } = await hostApplicationNode(settings, {
+  const { node, machine, clients, started, ready, close } = await hostApplicationNode(settings, {
     isSupervised: false,
   });
+  const { files, logger } = settings;
+  const unlisted = reportUnlistedFiles({ node, machine, settings: files, logger, canList: false });
+  // The level is not known earlier. The handles report a failed setup.
+  ready.then(() => unlisted.watch()).catch(() => {});
+  machine.feed.listeners.add(() => machine.feed.isClosed && unlisted.unwatch());
   node.shareFile(() => post({ kind: "recall" }));
   const client = clients.add(hello, {
     isInProcess: true,

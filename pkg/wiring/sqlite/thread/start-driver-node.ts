@@ -69,5 +69,6 @@ export function startDriverNode(options: DriverNodeOptions): StartedNode {
 function packSettings(settings: ApplicationSettings): DriversRole["host"] {
   if (settings.files.listed.length > 0) throw severalWriters("the preload alone");
   const { transactions: _transactions, ...definition } = settings.definition;
-  return { config: packConfig(settings.config), definition, warnings: settings.warnings };
+  const { config, warnings, files } = settings;
+  return { config: packConfig(config), definition, warnings, files };
 }

@@ -30,7 +30,7 @@ export interface DriversRole extends NodeLocation {
   /** Shared: 1 while the application's thread reads the replica. */
   readonly isReading: Uint8Array;
   /** With these settings, it starts the node if none runs. */
-  readonly host: (PackedNode & Pick<ApplicationSettings, "warnings">) | undefined;
+  readonly host: (PackedNode & Pick<ApplicationSettings, "warnings" | "files">) | undefined;
 }
 
 export interface NodeThreadData {

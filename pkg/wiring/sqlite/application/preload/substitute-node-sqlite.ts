@@ -1,4 +1,5 @@
 import { syncBuiltinESMExports } from "node:module";
+import { guardBuiltIn } from "../../../../files/unlisted/guard-drivers.js";
 import {
   type NodeSqlite,
   nodeSqliteExports,
@@ -10,7 +11,12 @@ import { substitutes } from "./substitute-drivers.js";
 export function substituteNodeSqlite(): void {
   const exports = loadSilently();
   if (exports === undefined) return;
-  const real = { ...exports };
+  const guarded = guardBuiltIn(exports.DatabaseSync);
+  const entries = Object.entries(exports).map(([name, value]) => [
+    name,
+    value === exports.DatabaseSync ? guarded : value,
+  ]);
+  const real: NodeSqlite = Object.fromEntries(entries);
   let replicator: Replicator | undefined;
   const replicatorOf = (): Replicator => {
     replicator ??= substitutes().forNodeSqlite(real);

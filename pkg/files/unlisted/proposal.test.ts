@@ -1,0 +1,55 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { writePolicy } from "./policy.js";
+import { Proposal } from "./proposal.js";
+
+/** A name in parentheses no longer exists, and one in brackets belongs to the release. */
+function propose(names: string, listed: string[] = []): string | undefined {
+  const base = realpathSync(mkdtempSync(path.join(tmpdir(), "proposal-")));
+  onTestFinished(() => rmSync(base, { recursive: true }));
+  const [directory, home] = [path.join(base, "app"), path.join(base, "home")];
+  const findings = names.split(" ").flatMap((name) => {
+    const file = path.resolve(directory, name.replace(/[()[\]]/g, "").replace("~", home));
+    mkdirSync(path.dirname(file), { recursive: true });
+    if (!name.startsWith("(")) writeFileSync(file, "");
+    const finding = { file, kind: "written", atMs: Number.MAX_SAFE_INTEGER } as const;
+    return name.startsWith("[") ? [] : finding;
+  });
+  const dataDir = path.join(base, "node");
+  const settings = { directory, home, listed, local: [], ownPaths: [], dataDir };
+  const policy = writePolicy(
+    { ...settings, replicationDir: dataDir },
+    { canList: true, mode: "standalone", hasLevel: true },
+  );
+  const remedy = new Proposal(policy, findings).remedy();
+  return /set (.*) on every/.exec(remedy.replaceAll(home, "~").replaceAll("NORNICDB_", ""))?.[1];
+}
+
+it.each([
+  ["key uploads/2027/01/a.png", "FILES=key,uploads"],
+  ["[public/index.html] public/uploads/a/b.png", "FILES=public/uploads"],
+  ["[apps/web/package.json] apps/web/store/a", "FILES=apps/web/store"],
+  ["[src/main.js] src/state.json", "FILES=src/state.json"],
+  [
+    "~/.local/share/registry/storage/a/b ~/.config/registry/c",
+    "FILES=~/.config/registry,~/.local/share/registry",
+  ],
+  ["[~/.flows/settings.js] ~/.flows/flows.json ~/.flows/node_modules/a/lib/b.js", "FILES=~/.flows"],
+  [".data/a", "FILES=.data"],
+  [".next/server/route-cache/a.html uploads/a", "FILES=uploads LOCAL_FILES=.next"],
+  ["dist/main.js dist/logo.png", "LOCAL_FILES=dist"],
+  ["[dist/main.js] dist/uploads/a", "FILES=dist/uploads"],
+  [
+    "state2.json (state2.json.4711) app.pid",
+    "FILES=state2.json LOCAL_FILES='app.pid,./state2.json.*'",
+  ],
+  ["(upload-1.png)", "FILES=upload-1.png"],
+])("proposes for %s: %s", (names, expected) => {
+  expect(propose(names)).toBe(expected);
+});
+
+it("keeps the listed paths that no proposed one includes", () => {
+  expect(propose("data/key", ["data/uploads", "other"])).toBe("FILES=other,data");
+});

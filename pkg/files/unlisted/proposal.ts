@@ -1,0 +1,167 @@
+/** Turns the paths that an application has written into the settings that cover them. */
+
+import { existsSync, lstatSync, readdirSync } from "node:fs";
+import path from "node:path";
+import { sh } from "../../base/shell.js";
+import { canonicalPath } from "../../runtime/node/canonical-path.js";
+import { FILE_LIMITS } from "../limits.js";
+import { isInside, PathRules } from "../path-rules.js";
+import { attempt, type Finding, type WritePolicy } from "./record.js";
+
+/** The files of a release. Replicating them would serve the previous release after a rollout. */
+export const CODE = /\.([cm]?[jt]sx?|map|tsbuildinfo)$|\bpackage(-lock)?\.json$/;
+const ASSET = /\.(html|css)$/;
+/** Only these names are proposed as local, because another hidden directory may hold all the data. */
+const TOOL_DIRECTORY =
+  /^.*?\/\.(next|nuxt|output|svelte-kit|astro|angular|docusaurus|vite|turbo|parcel-cache|cache|pm2)(?=\/|$)/s;
+/** Build output if it receives code; some applications keep their uploads below it. */
+const OUTPUT_DIRECTORY = /^\/(?:[^/]*\/)?(dist|build|out)(?=\/|$)/;
+const RELEASE_NAME = /^(src|lib|dist|build|out|public|static|app|server|bin|config|views)$/;
+/** Directories that several programs share. */
+const SHARED =
+  /^\/(var(\/[^/]+)?|srv|opt|etc|mnt|media|run|tmp|home(\/[^/]+)?|usr(\/[^/]+){0,2})$|\/(\.config|\.local(\/share|\/state)?|Library(\/[^/]+)?)$/;
+const TRANSIENT = /(^|[^a-z])(tmp|temp|lock|pid)([^a-z]|$)/i;
+
+/** A list is split at commas and trimmed, takes `*` for a pattern, and has no control characters. */
+const UNLISTABLE = /[,*\p{Cc}]|\s$/u;
+/** A list would trim such a name, or refuse it as shell syntax, unless it begins with `./`. */
+const ODD_START = /^(?=[\s"'~$%])/;
+
+export class Proposal {
+  readonly #policy: WritePolicy;
+  readonly #findings: readonly Finding[];
+  readonly #directory: string;
+  /** No proposed path includes one of these. */
+  readonly #outer: readonly string[];
+  readonly #isBoundary = new Map<string, boolean>();
+
+  constructor(policy: WritePolicy, findings: readonly Finding[]) {
+    const { directory, home, localByDefault } = policy.settings;
+    this.#policy = policy;
+    this.#findings = findings;
+    this.#directory = canonicalPath(directory);
+    const outer = [directory, home ?? directory, ...(localByDefault ?? [])];
+    this.#outer = outer.map((one) => canonicalPath(one));
+  }
+
+  /** Names the first of the files. */
+  names(files: readonly string[]): string {
+    const parents = new Set(files.map((one) => path.dirname(one)));
+    const leaves = [...new Set(files)].filter((one) => !parents.has(one));
+    const names = leaves.sort().map((one) => sh`${this.#show(one)}`);
+    const others = names.length > FILE_LIMITS.namedMax ? " and more" : "";
+    return names.slice(0, FILE_LIMITS.namedMax).join(", ") + others;
+  }
+
+  remedy(): string {
+    const { settings, canList } = this.#policy;
+    const { listed, local, unlistable } = this.#sort();
+    const outermost = (all: readonly string[]) => (one: string) =>
+      !all.some((other) => other !== one && isInside(one, other));
+    const spell = (all: readonly string[]): string[] =>
+      all.filter(outermost(all)).map((one) => {
+        const shown = this.#show(one);
+        // Without a slash, a pattern would match anywhere.
+        return /^[^/]*\*[^/]*$/.test(shown) ? `./${shown}` : shown.replace(ODD_START, "./");
+      });
+    const kept = new PathRules(settings).roots.filter((one) => outermost(listed)(one.absolute));
+    const files = canList ? [...kept.map(({ name }) => name), ...spell(listed)] : [];
+    const locals = [...settings.local, ...spell(canList ? local : [...local, ...listed])];
+    const lists = [
+      ...(files.length > 0 ? [sh`NORNICDB_FILES=${files.join()}`] : []),
+      ...(locals.length > 0 ? [sh`NORNICDB_LOCAL_FILES=${locals.join()}`] : []),
+    ];
+    const choice = canList
+      ? "; a path that need not survive may go into NORNICDB_LOCAL_FILES instead"
+      : ", if these need not survive or are in shared storage; only one instance under run can replicate files";
+    return [
+      unlistable.length > 0 &&
+        `no list can name ${sh`${unlistable.slice(0, FILE_LIMITS.namedMax)}`}, so have the application use another name or a listed directory`,
+      listed.length + local.length > 0 &&
+        `set ${lists.join(" ")} on every member${listed.length > 0 ? choice : ""}`,
+    ]
+      .filter(Boolean)
+      .join("; ");
+  }
+
+  #sort(): Record<"listed" | "local" | "unlistable", string[]> {
+    const [listed, local, unlistable] = [new Set<string>(), new Set<string>(), new Set<string>()];
+    const files = [...new Set(this.#findings.map(({ file }) => file))].sort();
+    const outputs = [...new Set(files.flatMap((one) => this.#outputOf(one) ?? []))];
+    for (const file of files) {
+      const output = outputs.find((one) => isInside(file, one));
+      // The directory of an output has not received data just by leading to it.
+      if (output === undefined && outputs.some((one) => isInside(one, file))) continue;
+      const cover = output ?? this.#coverOf(file);
+      const transient = cover === file ? patternOfTransient(file, files) : undefined;
+      if (UNLISTABLE.test(this.#show(cover)) || isInside(this.#directory, cover))
+        unlistable.add(this.#show(cover));
+      else if (output ?? transient) local.add(output ?? (transient as string));
+      else listed.add(cover);
+    }
+    return { listed: [...listed], local: [...local], unlistable: [...unlistable] };
+  }
+
+  #outputOf(file: string): string | undefined {
+    const base = isInside(file, this.#directory) ? this.#directory.replace(/\/$/, "") : "";
+    const rest = file.slice(base.length);
+    const isBuilt = base !== "" && CODE.test(rest);
+    const found = TOOL_DIRECTORY.exec(rest) ?? (isBuilt ? OUTPUT_DIRECTORY.exec(rest) : null);
+    return found ? base + found[0] : undefined;
+  }
+
+  /** The highest directory that seems to hold only this application's data, or else the file. */
+  #coverOf(file: string): string {
+    // What the application installs is data, however much it looks like a release.
+    const from = isInside(file, this.#directory) ? this.#directory.length : 0;
+    const installed = file.indexOf("/node_modules/", from);
+    let cover = installed < 0 ? file : file.slice(0, installed + "/node_modules".length);
+    while (!this.#bounds(path.dirname(cover))) cover = path.dirname(cover);
+    return cover;
+  }
+
+  #bounds(directory: string): boolean {
+    const known =
+      this.#isBoundary.get(directory) ??
+      (SHARED.test(directory) ||
+        this.#outer.some((one) => isInside(one, directory)) ||
+        this.#holdsRelease(directory));
+    this.#isBoundary.set(directory, known);
+    return known;
+  }
+
+  /** A data directory may have a script among its settings, but then the application writes beside it. */
+  #holdsRelease(directory: string): boolean {
+    const inside = this.#findings.filter(({ file }) => isInside(file, directory));
+    const isWritten = inside.some(({ file }) => {
+      const stats = attempt(() => lstatSync(file));
+      return path.dirname(file) === directory && (stats ? stats.isFile() : path.extname(file));
+    });
+    if (isWritten && !RELEASE_NAME.test(path.basename(directory))) return false;
+    // The clock of file times is coarse.
+    const sinceMs = Math.min(...inside.map(({ atMs }) => atMs)) - 50;
+    return (attempt(() => readdirSync(directory)) ?? []).some(
+      (name) =>
+        (CODE.test(name) || ASSET.test(name)) &&
+        (attempt(() => lstatSync(path.join(directory, name)).ctimeMs) ?? sinceMs) < sinceMs,
+    );
+  }
+
+  #show(file: string): string {
+    return isInside(file, this.#directory) ? path.relative(this.#directory, file) || "." : file;
+  }
+}
+
+/** A pattern for a lock, or for the temporary file by which the application replaces another. */
+function patternOfTransient(file: string, files: readonly string[]): string | undefined {
+  const [directory, name] = [path.dirname(file), path.basename(file)];
+  const replaced = files.find(
+    (one) => one !== file && path.dirname(one) === directory && name.includes(path.basename(one)),
+  );
+  if (existsSync(file) ? !/\.(pid|lock)$/.test(name) : !replaced && !TRANSIENT.test(name))
+    return undefined;
+  const kept = replaced ? path.basename(replaced) : "\0";
+  const parts = name.split(kept).map((part) => part.replace(/[^._-]*(\d|XXXXXX)[\w-]*/g, "*"));
+  const pattern = parts.join(kept);
+  return /[a-z]/i.test(pattern) ? path.join(directory, pattern) : undefined;
+}

@@ -1,0 +1,176 @@
+/** The preload's refusals, with the policy that a node would give it. */
+
+import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import path from "node:path";
+import Database from "better-sqlite3";
+import { describe, expect, it } from "vitest";
+import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { writePolicy } from "../../../pkg/files/unlisted/policy.js";
+import { POLICY_VARIABLE, readFindings } from "../../../pkg/files/unlisted/record.js";
+import { ROOT } from "../../harness/nornicd.js";
+import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
+import { Machine, Program } from "../../harness/supervised.js";
+import { CHANGING, FORMS, UNCHANGING } from "../../harness/workloads/writing-calls.mjs";
+import { OWN_RUNTIME, type Runtime, runtimeOf } from "../../support/sqlite/runtimes.js";
+
+const CALLS = path.join(ROOT, "test/harness/workloads/writing-calls.mjs");
+const REPORT = `const attempt = async (name, work) =>
+  console.log(name, await (async () => work())().then(() => "ok", (error) => error.code));`;
+
+class Guarded extends Machine {
+  readonly dataDir = this.at(".nornic");
+  readonly policy = writePolicy(
+    {
+      ...{ directory: this.directory, listed: ["listed", "state/key"], local: ["local"] },
+      ...{ dataDir: this.dataDir, replicationDir: this.dataDir, ownPaths: [] },
+    },
+    { canList: true, mode: "raft", hasLevel: true },
+  );
+
+  async output(args: string[], { node, preload }: Runtime = OWN_RUNTIME): Promise<Program> {
+    const env = { [POLICY_VARIABLE]: JSON.stringify(this.policy), NORNIC_NODE_DIR: this.dataDir };
+    const program = new Program([node, "--require", preload, ...args], this.directory, env);
+    expect(await program.exited, program.err).toBe(0);
+    return program;
+  }
+
+  async script(code: string, runtime?: Runtime): Promise<string[]> {
+    return (await this.output(["-e", `${REPORT} (async () => { ${code} })()`], runtime)).lines;
+  }
+
+  setState(state: object): void {
+    this.write(".nornic/local/write-state", JSON.stringify({ ...this.policy.state, ...state }));
+  }
+}
+
+async function checkCalls(runtime: Runtime): Promise<void> {
+  const machine = new Guarded({}, { source: "source" });
+  for (const parent of ["plain", "listed", "local", "unlisted"])
+    for (const at of [...CHANGING, ...UNCHANGING].keys())
+      for (const form of Object.keys(FORMS)) {
+        machine.write(`${parent}/${at}-${form}/file`, "content");
+        chmodSync(machine.at(`${parent}/${at}-${form}/file`), 0o644);
+        mkdirSync(machine.at(`${parent}/${at}-${form}/empty`));
+      }
+  const tree = () => readdirSync(machine.at("unlisted"), { recursive: true });
+  const before = tree();
+  const plain = new Program([runtime.node, CALLS, "plain"], machine.directory, {});
+  const guarded = await machine.output([CALLS, "listed", "local", "unlisted"], runtime);
+  const worker = `new worker_threads.Worker(${JSON.stringify(CALLS)}, { argv: ["unlisted"], env: {} })`;
+  const inWorker = await machine.output(["-e", worker], runtime);
+  await plain.exited;
+  const outcomes = (program: Program, parent: string): string[] =>
+    JSON.parse(program.printed(parent)[0]);
+  const expected = outcomes(plain, "plain");
+  const refused = expected.map((one) =>
+    Number.parseInt(one, 10) < CHANGING.length ? one.replace(/\w+$/, "EROFS") : one,
+  );
+  expect(expected.slice(0, 3 * CHANGING.length).filter((one) => !one.endsWith("ok"))).toEqual([]);
+  expect(outcomes(guarded, "listed")).toEqual(expected);
+  expect(outcomes(guarded, "local")).toEqual(expected);
+  expect(outcomes(guarded, "unlisted")).toEqual(refused);
+  expect(outcomes(inWorker, "unlisted")).toEqual(refused);
+  expect(tree()).toEqual(before);
+}
+
+describe("WR-1 each call of fs is refused for an unlisted path, and otherwise unchanged", () => {
+  it("on this Node.js", () => checkCalls(OWN_RUNTIME));
+  it("on Node.js 24", requires("node-24"), () => checkCalls(runtimeOf("24")));
+});
+
+it("WR-1 follows links, covers streams, and allows the way to a listed path", async () => {
+  const machine = new Guarded({}, { "listed/a": "", "unlisted/a": "" });
+  symlinkSync("../unlisted", machine.at("listed/out"));
+  symlinkSync("listed", machine.at("in"));
+  const lines = await machine.script(`
+    await attempt("out", () => fs.writeFileSync("listed/out/a", "x"));
+    await attempt("in", () => fs.writeFileSync("in/a", "x"));
+    await attempt("link", () => fs.unlinkSync("listed/out"));
+    await attempt("stream", () => events.once(fs.createWriteStream("b").end("x"), "finish"));
+    await attempt("parent", () => fs.mkdirSync("state"));
+    await attempt("side", () => fs.writeFileSync("state/key-wal", ""));
+    await attempt("sibling", () => fs.writeFileSync("state/other", ""));
+    await attempt("away", () => fs.renameSync("listed/a", "b"));
+    await attempt("hither", () => fs.renameSync("unlisted/a", "listed/b"));
+    await fs.promises.writeFile("b", "").catch((error) => console.log(error.message));`);
+  expect(lines).toEqual([
+    ...["out EROFS", "in ok", "link ok", "stream EROFS", "parent ok", "side ok"],
+    ...["sibling EROFS", "away EROFS", "hither EROFS"],
+    expect.stringMatching(/^EROFS: .* open 'b': .* NORNICDB_FILES, or in NORNICDB_LOCAL_FILES/),
+  ]);
+});
+
+it("WR-4 only records below the format level, and refuses from the raise on", async () => {
+  const machine = new Guarded();
+  machine.setState({ hasLevel: false });
+  const raise = `fs.writeFileSync(".nornic/local/write-state", '{"hasLevel":true}')`;
+  const write = `await attempt("write", () => fs.appendFileSync("a.log", "x"));`;
+  expect(await machine.script(`${write} ${write} ${raise}; ${write}`)).toEqual([
+    ...["write ok", "write ok", "write EROFS"],
+  ]);
+  expect(readFindings(machine.policy.journal).map(({ kind }) => kind)).toEqual([
+    ...["written", "refused"],
+  ]);
+});
+
+it("WR-2 refuses new files and content past a limit, and allows deletions", async () => {
+  const machine = new Guarded({}, { "listed/a": "12345", "local/large": "x".repeat(100) });
+  machine.setState({ count: FILE_LIMITS.filesMax - 2 });
+  const create = (name: string) =>
+    `await attempt("${name}", () => fs.writeFileSync("listed/${name}", ""));`;
+  expect(await machine.script(["b", "c", "d", "b"].map(create).join(""))).toEqual([
+    ...["b ok", "c ok", "d ENOSPC", "b ok"],
+  ]);
+
+  machine.setState({ bytes: FILE_LIMITS.totalBytesMax - 10 });
+  const lines = await machine.script(`const large = "x".repeat(100);
+    await attempt("replace", () => fs.writeFileSync("listed/a", "x".repeat(15)));
+    await attempt("append", () => fs.promises.appendFile("listed/a", large));
+    await attempt("copy", () => fs.copyFileSync("local/large", "listed/e"));
+    await attempt("move", () => fs.renameSync("local/large", "listed/e"));
+    await attempt("stream", () => events.once(fs.createWriteStream("listed/b").end(large), "finish"));
+    const handle = await fs.promises.open("listed/a", "r+");
+    await attempt("handle", () => handle.write(large));
+    await attempt("in place", () => handle.write("y", 0).then(() => handle.close()));
+    await attempt("local", () => events.once(fs.createWriteStream("local/b").end(large), "finish"));
+    await attempt("rename", () => fs.renameSync("listed/a", "listed/f"));
+    await attempt("delete", () => fs.rmSync("listed", { recursive: true }));`);
+  expect(lines).toEqual([
+    "replace ok",
+    ...["append", "copy", "move", "stream", "handle"].map((one) => `${one} ENOSPC`),
+    ...["in place", "local", "rename", "delete"].map((one) => `${one} ok`),
+  ]);
+});
+
+describe("WR-1 a driver creates no unlisted database, and opens one read-only", () => {
+  const blocking = (open: string) => `async (file, sql) => { ${open}.exec(sql) }`;
+  const libsql = JSON.stringify(path.join(ROOT, "node_modules/libsql"));
+  const sqlite3 = `(file, sql) => new Promise((resolve, reject) => {
+    const db = new (require(${JSON.stringify(NODE_SQLITE3)}).Database)(file, (error) =>
+      error ? reject(error) : db.exec(sql, (error) => (error ? reject(error) : resolve())));
+  })`;
+
+  async function checkDriver(run: string, runtime?: Runtime): Promise<void> {
+    const machine = new Guarded({}, { "listed/.keep": "", "local/.keep": "" });
+    new Database(machine.at("old.db")).exec("CREATE TABLE t (v)").close();
+    const lines = await machine.script(
+      `const run = ${run};
+      const show = (...args) => run(...args).then(() => "ok", (error) => error.message);
+      for (const file of ["listed/a.db", "local/a.db", ":memory:", "new.db", "old.db"])
+        console.log(await show(file, "CREATE TABLE u (v)"));
+      console.log(await show("old.db", "SELECT * FROM t"));`,
+      runtime,
+    );
+    const [refused, readOnly] = [/new\.db is neither.*NORNICDB_FILES/, /readonly database/];
+    const failures = [refused, readOnly].map((one) => expect.stringMatching(one));
+    expect(lines).toEqual(["ok", "ok", "ok", ...failures, "ok"]);
+    expect(existsSync(machine.at("new.db"))).toBe(false);
+  }
+
+  it("better-sqlite3", () => checkDriver(blocking(`require("better-sqlite3")(file)`)));
+  it("libsql", () => checkDriver(blocking(`new (require(${libsql}))(file)`)));
+  it("sqlite3", requires("node-sqlite3"), () => checkDriver(sqlite3));
+  it("node:sqlite", requires("node-24"), () =>
+    checkDriver(blocking(`new (require("node:sqlite").DatabaseSync)(file)`), runtimeOf("24")),
+  );
+});
