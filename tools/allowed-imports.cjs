@@ -12,6 +12,7 @@ function layers(folder, outside, files, subfolders) {
   );
 }
 
+const BELOW_FILES = "runtime runtime/node replication data-dir threads sqlite";
 const BELOW_SQLITE = "runtime runtime/node replication threads state-machine";
 
 /**
@@ -55,7 +56,13 @@ module.exports = {
     `format sql migrations file api writer gate scan session replica adoption node remote listener
       orm drivers`.split(/\s+/),
   ),
-  "pkg/files": "runtime runtime/node replication data-dir threads sqlite",
+  "pkg/files": BELOW_FILES,
+  ...layers(
+    "pkg/files",
+    BELOW_FILES,
+    ["limits", "listed-paths", "protocol", "random-name"],
+    ["core", "disk", "thread", "node"],
+  ),
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
   "pkg/hrana": "runtime replication/{attempt,errors,client/member-calls} sqlite admin",

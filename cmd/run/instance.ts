@@ -49,6 +49,7 @@ export class CommandInstance implements Instance {
   readonly #unheld = new UnheldServer(() => this.#pids());
   readonly #startMs = performance.now();
   #hasWarned = false;
+  #failure: string | undefined;
 
   constructor(deps: InstanceDeps, term: number | undefined) {
     const { options, clients, facts } = deps;
@@ -64,8 +65,8 @@ export class CommandInstance implements Instance {
     };
     this.#processes = startCommand(command, variables);
     this.exited = this.#processes.exited.then((exit) => ({
-      isSuccess: "code" in exit && exit.code === 0,
-      text: describeExit(exit),
+      isSuccess: "code" in exit && exit.code === 0 && this.#failure === undefined,
+      text: this.#failure ? `was ended (${this.#failure})` : describeExit(exit),
       hasListened: facts.has(port === undefined ? "listened" : "port"),
     }));
     this.gone = this.#processes.gone;
@@ -76,6 +77,19 @@ export class CommandInstance implements Instance {
     if (port === undefined) return;
     this.#portWatch = new PortWatch(port, () => this.#pids());
     if (healthPath !== undefined) this.#check = new HealthCheck(port, healthPath);
+  }
+
+  get pid(): number | undefined {
+    return this.#processes.pid;
+  }
+
+  suspendedPids(): readonly number[] {
+    return this.#processes.suspendedPids();
+  }
+
+  fail(cause: string): void {
+    this.#failure ??= cause;
+    this.signal("SIGKILL");
   }
 
   signal(signal: NodeJS.Signals): void {

@@ -61,11 +61,12 @@ export class CommandLauncher implements Launcher {
     const { hosted, files, options, logger } = this.#deps;
     const facts = new InstanceFacts(this.#local("instance"), this.#file);
     const defect = (): Observation["defect"] => this.#defect();
-    const variables = files.onInstanceStarted();
+    const variables = files.watchUnlisted();
     this.instance = new CommandInstance(
       { clients: hosted.clients, files, options, logger, facts, variables, defect },
       term,
     );
+    files.onInstanceStarted(this.instance);
     return this.instance;
   }
 

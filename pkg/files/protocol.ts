@@ -8,18 +8,24 @@ export interface FilesSetup extends FileSettings {
   readonly replica: string;
   /** The free disk space below which the node refuses writes. */
   readonly reserveBytes: number;
+  /** The variable, with its value, by which the application's processes are found. */
+  readonly mark: string;
 }
 
 export interface SendOptions {
   /** Only this node, as the leader of that term, may append the entry. */
   readonly term: number | undefined;
-  /** A commit waits for it. */
+  /** A commit or a response waits for it. */
   readonly isAwaited: boolean;
 }
 
 export interface FilesHost {
-  /** Resolves when this node has applied the entry. @returns see `FileWriter.apply` */
-  send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<number[]>;
+  /** Resolves when the entry is committed, and this node's replica shows it. */
+  send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<void>;
+  /** Continues the processes that a cut has suspended, unless the supervisor has too. */
+  resume(pids: readonly number[]): Promise<void>;
+  /** A change cannot be logged, so the instance must end. */
+  fail(cause: string): void;
   /** Resolves when the replica is not being replaced. */
   whenReadable(): Promise<void>;
   report(status: MemberStatus): void;
@@ -30,9 +36,10 @@ export interface FilesHost {
  * - `unwritable`: the disk lacks the log's version.
  * - `skipped`: the log lacks the disk's version.
  * - `unwatched`: only scans find the changes in this directory.
+ * - `slow`: this database has a rollback journal, and is read whole for each cut.
  */
 export interface Fault {
-  readonly kind: "unwritable" | "skipped" | "unwatched";
+  readonly kind: "unwritable" | "skipped" | "unwatched" | "slow";
   readonly path: string;
   readonly cause: string;
 }
@@ -52,6 +59,8 @@ export interface MemberStatus {
   readonly lagMs: number;
   readonly oldest: string | null;
   readonly transfer: Transfer | null;
+  /** The longest time for which a cut has suspended the application, since the node started. */
+  readonly longestSuspensionMs: number;
   /** The first few of each kind. */
   readonly faults: readonly Fault[];
   readonly faultCounts: Readonly<Partial<Record<Fault["kind"], number>>>;

@@ -207,6 +207,12 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "correct the cause, or list the path in NORNICDB_LOCAL_FILES",
   },
   files_behind: { ...WARNING, remedy: WAIT },
+  files_slow_database: {
+    ...WARNING,
+    remedy: "have the application use WAL mode, or name the database in NORNICDB_SQLITE_FILE",
+  },
+  files_interrupted: { ...WARNING, remedy: "do as the message says" },
+  files_near_limit: { ...WARNING, remedy: "delete files, or move them to shared storage" },
   files_set_aside: { ...WARNING, remedy: "see nornicctl files list --set-aside" },
   files_refused: UNLISTED,
   files_unlisted: UNLISTED,

@@ -139,6 +139,11 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   application_takeover: SUPERVISED,
   "problem application_unstable": SUPERVISED,
   file_set_aside: KEPT,
+  "problem files_slow_database": "Cuts take longer, and every response still waits for its own.",
+  "problem files_interrupted": "Nothing that followed the change was acknowledged.",
+  "problem files_near_limit": "It precedes the refusal.",
+  "problem files_behind": "Commits and responses wait for the changes before them.",
+  file_failed: "The instance that made the change was ended, or the member starts none.",
   "problem files_set_aside": KEPT,
   files_not_supplied: "That member keeps the files that the log lacks, and reports them.",
 
@@ -340,15 +345,12 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
-const FILES = "A response can precede the replication of the application's files.";
 const GUARD = "A job that copies the application's file saves the guard file, and does not fail.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   // An application's files
   "files has no effect": "Without run, a failover loses the listed files too.",
-  file_failed: "A commit succeeds although its file is not replicated.",
-  "problem files_behind": FILES,
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
 };

@@ -4,7 +4,7 @@
  */
 
 import { FILE_RULES, type FileRules } from "./rules.js";
-import type { Content, PathView } from "./view.js";
+import type { Content, PathView, StartView } from "./view.js";
 
 /**
  * - `keep logged`: copies the log's content to the set-aside directory.
@@ -18,8 +18,10 @@ export type Step = "keep logged" | "publish" | "set aside" | "write" | "record";
 export function planPath(view: PathView, rules: FileRules = FILE_RULES): readonly Step[] {
   const { phase, logged, disk } = view;
   if (isEqual(disk, logged?.content)) return ["record"];
-  if (phase === "seeding")
-    return disk !== undefined && logged?.content === undefined ? ["publish", "record"] : [];
+  if (phase === "seeding") {
+    const isLacking = logged === undefined || (!logged.content && !rules.isObsolete(view));
+    return disk && isLacking ? ["publish", "record"] : [];
+  }
   if (publishes(view, rules)) {
     const replaces = logged?.content !== undefined && logged.content.data !== disk?.data;
     return replaces && rules.keepsReplaced(view)
@@ -29,6 +31,19 @@ export function planPath(view: PathView, rules: FileRules = FILE_RULES): readonl
   const isLocal =
     disk !== undefined && disk.data !== logged?.content?.data && !rules.isObsolete(view);
   return isLocal ? ["set aside", "write", "record"] : ["write", "record"];
+}
+
+/**
+ * - `each path`: after a clean stop, `planPath` may publish an edit.
+ * - `disk`: the disk is the next cut.
+ * - `log`: the log wins on every path, and what differs is set aside.
+ */
+export function planStart(
+  view: StartView,
+  rules: FileRules = FILE_RULES,
+): "each path" | "disk" | "log" {
+  if (!view.isUnclean) return "each path";
+  return rules.continuesOnDisk(view) ? "disk" : "log";
 }
 
 function publishes(view: PathView, rules: FileRules): boolean {

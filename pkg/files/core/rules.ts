@@ -1,6 +1,6 @@
 /** The decisions on which a file's survival depends. Simulations replace each with a bug. */
 
-import type { PathView } from "./view.js";
+import type { PathView, StartView } from "./view.js";
 
 export const FILE_RULES = {
   /** FS-1: only the application's own change of a logged file makes that content obsolete. */
@@ -23,6 +23,21 @@ export const FILE_RULES = {
   /** FS-1: no application has replaced the logged version. */
   keepsReplaced({ phase }: PathView): boolean {
     return phase !== "running";
+  },
+
+  /** FS-4: no path had an event during the last round, except the database that it followed last. */
+  isOneMoment(changed: ReadonlySet<string>, followed: string): boolean {
+    return changed.size === Number(changed.has(followed));
+  },
+
+  /** FS-10: a file that is among `inodes` stays in the log under one of its names. */
+  keepsContent(inode: number | undefined, inodes: ReadonlySet<number | undefined>): boolean {
+    return inode !== undefined && inodes.has(inode);
+  },
+
+  /** FS-11: the disk is then a later state of the log's files, as after a crash of one machine. */
+  continuesOnDisk({ hasLastCut, isSameBoot, hasSameDirectories }: StartView): boolean {
+    return hasLastCut && isSameBoot && hasSameDirectories;
   },
 };
 

@@ -1,4 +1,4 @@
-/** What a member knows about one path. */
+/** What the decisions know about a path, a reading and a start. */
 
 export interface Content {
   /** Equal for equal content. */
@@ -30,4 +30,28 @@ export interface PathView {
   readonly disk: Content | undefined;
   /** A change on the disk was made in the recorded directory, and no power failure has followed. */
   readonly isTrusted: boolean;
+}
+
+/** What a cut has found at one path. */
+export interface Reading {
+  /** `deferred`: its new content comes later. `failed`: it is unreadable, or past a limit. */
+  readonly kind: "read" | "deferred" | "failed";
+  /** It changed while it was being read, also if no event says so. */
+  readonly isTorn: boolean;
+  /** It has followed a WAL file, and so is one moment of that database, whatever its events. */
+  readonly isFollowed: boolean;
+  /** Of the file that is there. */
+  readonly inode: number | undefined;
+  /** Of the file that the log has under this name, if that is no longer there. */
+  readonly releasedInode: number | undefined;
+}
+
+export interface StartView {
+  /** An instance has run on this disk, and neither a clean stop nor the log's files have followed. */
+  readonly isUnclean: boolean;
+  /** The log's last entry with files is that instance's, and the log has all that it has recorded. */
+  readonly hasLastCut: boolean;
+  readonly isSameBoot: boolean;
+  /** The list, its directories and their mounts are those of that instance, and none was emptied. */
+  readonly hasSameDirectories: boolean;
 }

@@ -2,8 +2,9 @@ import { mkdirSync } from "node:fs";
 import path from "node:path";
 import type { Connection } from "../../sqlite/file/connection.js";
 import { LoggedFiles } from "../../sqlite/file/file-tables.js";
-import { nameOf, visibleFile } from "../thread/reconciler.js";
+import { nameOf } from "../../sqlite/format/files.js";
 import { rootIn } from "./set-aside.js";
+import { visibleFiles } from "./visible-files.js";
 import { createParents, writeContent } from "./write-disk.js";
 
 /**
@@ -19,13 +20,11 @@ export async function extractFiles(
   const { count } = files.totals();
   let written = 0;
   mkdirSync(directory, { mode: 0o700 });
-  for (const at of files.changedSince(0).sort((a, b) => (a.path < b.path ? -1 : 1))) {
-    const content = visibleFile(files, at)?.content;
-    if (content === undefined) continue;
+  for (const [at, content] of visibleFiles(files)) {
     const root = rootIn(directory, at.root);
     onProgress?.(`writing file ${Math.min(written + 1, count)} of ${count}: ${nameOf(at)}`);
     createParents(root, at.path);
-    const chunkOf = async (hash: string): Promise<Buffer | undefined> => files.chunk(hash);
+    const chunkOf = async (number: number): Promise<Buffer> => files.readChunk(content, number);
     await writeContent(path.join(root, at.path), content, chunkOf, { isSynced: true });
     if (content.kind !== "directory") written += 1;
   }

@@ -3,13 +3,24 @@
  * path, the layout in which a backup's files are restored too. Only an operator deletes a set.
  */
 
-import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+} from "node:fs";
 import path from "node:path";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { codeOf } from "../../runtime/node/system-error.js";
 import { systemClock } from "../../runtime/node/time.js";
 import type { FileContent, FilePath } from "../../sqlite/format/files.js";
-import { databaseOf, SIDE_FILES, statOf } from "./read-disk.js";
+import { statOf } from "./read-disk.js";
+import { sideFilesOf } from "./side-files.js";
 import { type ChunkSource, createParents, writeContent } from "./write-disk.js";
 
 /** The sets of versions that a publication has replaced, and of those that an operator has published. */
@@ -70,7 +81,7 @@ export class SetAside {
   markPublished(set: string, at: SetAsideFile): void {
     const target = isReviewed(set) ? undefined : this.#freeTarget(set + PUBLISHED, at);
     if (target === undefined) return;
-    moveWithSideFiles(at.file, target, databaseOf(`${at.file}-wal`) !== undefined);
+    if (statOf(at.file)) moveWithSideFiles(at.file, target);
     try {
       for (let one = path.dirname(at.file); one !== this.directory; one = path.dirname(one))
         rmdirSync(one);
@@ -80,9 +91,9 @@ export class SetAside {
   }
 
   /** Moves a file here, with its WAL file or journal if it is a database. */
-  move(at: FilePath, file: string, isDatabase: boolean): string {
+  move(at: FilePath, file: string): string {
     const target = this.#newTarget(at, "");
-    moveWithSideFiles(file, target, isDatabase);
+    moveWithSideFiles(file, target);
     syncDirectoryNow(path.dirname(target));
     this.movedCount += 1;
     return target;
@@ -130,16 +141,16 @@ function isReviewed(set: string): boolean {
 }
 
 /** The database goes first: a crash must not leave it in place without its WAL file. */
-function moveWithSideFiles(file: string, target: string, isDatabase: boolean): void {
-  for (const suffix of ["", ...(isDatabase ? SIDE_FILES : [])])
-    if (statOf(file + suffix)) moveFile(file + suffix, target + suffix);
+function moveWithSideFiles(file: string, target: string): void {
+  for (const one of [file, ...sideFilesOf(file, { withJournal: true })])
+    moveFile(one, target + one.slice(file.length));
 }
 
 function moveFile(file: string, target: string): void {
   try {
     renameSync(file, target);
   } catch (error) {
-    if (codeOf(error) !== "EXDEV") throw error;
+    if (codeOf(error) !== "EXDEV" && codeOf(error) !== "EBUSY") throw error;
     if (statOf(file)?.isDirectory()) {
       mkdirSync(target);
       for (const name of readdirSync(file))
@@ -151,11 +162,21 @@ function moveFile(file: string, target: string): void {
       cpSync(file, target, { preserveTimestamps: true, verbatimSymlinks: true });
       if (statOf(target)?.isFile()) syncFileNow(target);
       syncDirectoryNow(path.dirname(target));
-      rmSync(file);
+      removeUnlessMounted(file);
     } catch (failure) {
       // Each retry would leave another copy.
       rmSync(target, { force: true });
       throw failure;
     }
+  }
+}
+
+/** A mount point is overwritten next. */
+function removeUnlessMounted(file: string): void {
+  try {
+    rmSync(file);
+  } catch (error) {
+    if (codeOf(error) !== "EBUSY") throw error;
+    accessSync(file, constants.W_OK);
   }
 }

@@ -1,9 +1,12 @@
-/** Gives a path the content that the log has. No reader ever sees a part of it. */
+/** Gives a path the content that the log has. */
 
 import {
   chmodSync,
   closeSync,
+  constants,
+  copyFileSync,
   fsyncSync,
+  ftruncateSync,
   mkdirSync,
   openSync,
   renameSync,
@@ -12,27 +15,27 @@ import {
   symlinkSync,
   utimesSync,
   writeFileSync,
+  writeSync,
 } from "node:fs";
 import path from "node:path";
-import { systemError } from "../../runtime/node/system-error.js";
-import { chunksOf, type FileContent } from "../../sqlite/format/files.js";
+import { codeOf, systemError } from "../../runtime/node/system-error.js";
+import type { FileContent } from "../../sqlite/format/files.js";
 import { OWN_PREFIX } from "../listed-paths.js";
 import { randomName } from "../random-name.js";
-import { ChangedMeanwhile, hashOf, SIDE_FILES, statOf } from "./read-disk.js";
+import { ContentCheck, chunkCount } from "./file-image.js";
+import { type Pause, statOf } from "./read-disk.js";
+import { sideFilesOf } from "./side-files.js";
 
 export const TEMPORARY_PREFIX = `${OWN_PREFIX}part-`;
+const PATH_BYTES_MAX = process.platform === "linux" ? 4_095 : 1_023;
+const WRITES_PER_PAUSE = 64;
 
-/** @returns undefined if the log no longer has the chunk */
-export type ChunkSource = (hash: string) => Promise<Buffer | undefined>;
+/** The chunks of one content, by their number. */
+export type ChunkSource = (number: number) => Promise<Buffer>;
 
 function parentsOf(root: string, relative: string): string[] {
   const names = relative === "" ? [] : relative.split("/");
   return names.map((_, count) => path.join(root, ...names.slice(0, count)));
-}
-
-/** False if the way from the root to the path leads through a link or a file. */
-export function isReachable(root: string, relative: string): boolean {
-  return parentsOf(root, relative).every((one) => statOf(one)?.isDirectory());
 }
 
 /** FS-6: nothing is written through a symbolic link. */
@@ -45,36 +48,55 @@ export function createParents(root: string, relative: string): void {
   }
 }
 
-/**
- * @param beforeReplace - runs directly before the file is replaced, and may throw to prevent that
- * @param isSynced - a listed file needs no sync, because the log restores it after a power failure
- */
+interface WriteOptions {
+  /** Runs directly before the file is replaced, and may throw to prevent that. */
+  beforeReplace?(): void;
+  /** Runs if the file is a mount point, which only a write in place can change. */
+  beforeOverwrite?(): void;
+  /** A listed file needs no sync, because the log restores it after a power failure. */
+  readonly isSynced?: boolean;
+}
+
+/** Replaces a path at once, so that no reader sees a part of it. */
 export async function writeContent(
   file: string,
   content: FileContent,
   chunkOf: ChunkSource,
-  { beforeReplace, isSynced }: { beforeReplace?(): void; readonly isSynced?: boolean } = {},
+  { beforeReplace, beforeOverwrite, isSynced = false }: WriteOptions = {},
 ): Promise<void> {
   if (content.kind === "directory") {
     beforeReplace?.();
     if (!statOf(file)?.isDirectory()) {
-      rmSync(file, { force: true });
+      removeContent(file);
       mkdirSync(file);
     }
     return setAttributes(file, content);
   }
-  const temporary = path.join(path.dirname(file), TEMPORARY_PREFIX + randomName());
+  const temporary = temporaryFor(file);
   try {
     if (content.kind === "link") symlinkSync(content.data, temporary);
-    else await writeChunks(temporary, content, chunkOf, isSynced === true);
+    else await writeChunks(temporary, content, chunkOf, isSynced);
     beforeReplace?.();
     if (statOf(file)?.isDirectory()) rmdirSync(file);
-    // SQLite would apply an old WAL file or journal to the new database.
-    if (content.kind === "database") removeSideFiles(file);
-    renameSync(temporary, file);
+    removeSideFiles(file);
+    try {
+      renameSync(temporary, file);
+    } catch (error) {
+      if (codeOf(error) !== "EBUSY" || content.kind === "link") throw error;
+      beforeOverwrite?.();
+      copyFileSync(temporary, file);
+      setAttributes(file, content);
+    }
   } finally {
     rmSync(temporary, { force: true });
   }
+}
+
+/** In the nearest directory whose path leaves room for the name. */
+function temporaryFor(file: string): string {
+  const temporary = path.join(path.dirname(file), TEMPORARY_PREFIX + randomName());
+  const fits = Buffer.byteLength(temporary) <= PATH_BYTES_MAX;
+  return fits ? temporary : temporaryFor(path.dirname(file));
 }
 
 async function writeChunks(
@@ -84,14 +106,16 @@ async function writeChunks(
   isSynced: boolean,
 ): Promise<void> {
   const descriptor = openSync(file, "wx", 0o600);
+  const check = new ContentCheck(content);
   try {
-    for (const hash of chunksOf(content)) {
-      const bytes = await chunkOf(hash);
-      if (bytes === undefined) throw new ChangedMeanwhile();
-      if (hashOf(bytes) !== hash)
-        throw systemError("EBADMSG", "its copy in the replica is corrupt: run nornicctl verify");
+    let isSound = true;
+    for (let number = 0; isSound && number < chunkCount(content.size); number += 1) {
+      const bytes = await chunkOf(number);
+      isSound = check.add(number, bytes);
       writeFileSync(descriptor, bytes);
     }
+    if (!isSound || !check.isComplete)
+      throw systemError("EBADMSG", "its copy in the replica is corrupt: run nornicctl verify");
     if (isSynced) fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);
@@ -99,28 +123,54 @@ async function writeChunks(
   setAttributes(file, content);
 }
 
+/** Writes only what has changed. The caller has recorded that the file is no version meanwhile. */
+export async function patchContent(
+  file: string,
+  content: FileContent,
+  writes: Iterable<readonly [offset: number, bytes: Buffer]>,
+  pause: Pause,
+): Promise<void> {
+  removeSideFiles(file);
+  const descriptor = openSync(file, constants.O_WRONLY | constants.O_NOFOLLOW);
+  try {
+    ftruncateSync(descriptor, content.size);
+    let count = 0;
+    for (const [offset, bytes] of writes) {
+      for (let at = 0; at < bytes.length; )
+        at += writeSync(descriptor, bytes, at, bytes.length - at, offset + at);
+      count += 1;
+      if (count % WRITES_PER_PAUSE === 0) await pause();
+    }
+  } finally {
+    closeSync(descriptor);
+  }
+  setAttributes(file, content);
+}
+
+/** The application can use the right content although it is read-only, or another user's. */
 export function setAttributes(file: string, { kind, mode, mtimeMs }: FileContent): void {
   if (kind === "link") return;
   try {
     chmodSync(file, mode & 0o777);
     if (kind !== "directory") utimesSync(file, new Date(mtimeMs), new Date(mtimeMs));
   } catch (error) {
-    // The mount point of a volume often belongs to another user.
-    if (kind !== "directory") throw error;
+    if (codeOf(error) !== "EROFS" && codeOf(error) !== "EPERM") throw error;
   }
 }
 
 /** A directory stays while it has files that are not replicated. */
-export function removeContent(file: string, kind: FileContent["kind"]): void {
-  if (kind === "database") removeSideFiles(file);
+export function removeContent(file: string): void {
+  const isDirectory = statOf(file)?.isDirectory();
   try {
-    if (kind === "directory") rmdirSync(file);
+    removeSideFiles(file);
+    if (isDirectory) rmdirSync(file);
     else rmSync(file, { force: true });
   } catch (error) {
-    if (kind !== "directory") throw error;
+    if (!isDirectory) throw error;
   }
 }
 
+/** FS-9: SQLite would apply an old WAL file to the new database. */
 function removeSideFiles(database: string): void {
-  for (const suffix of SIDE_FILES) rmSync(database + suffix, { force: true });
+  for (const file of sideFilesOf(database)) rmSync(file, { force: true });
 }

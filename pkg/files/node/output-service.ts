@@ -20,7 +20,7 @@ import {
 import type { FileService } from "./service.js";
 
 export interface OutputDeps {
-  readonly files: Pick<FileService, "barrier"> & { stage(file: string): Promise<void> };
+  readonly files: Pick<FileService, "barrier" | "stage">;
   readonly paths: ListedPaths;
   readonly replicator: AnyReplicator;
   readonly socketFile: string;

@@ -10,10 +10,13 @@ export interface FilesStatus extends MemberStatus {
   readonly state: "waiting" | "comparing" | "idle" | "publishing";
   readonly paths: readonly string[];
   readonly failure?: string;
+  /** Why a cut has ended an instance within the last hour. */
+  readonly interruption?: string;
 }
 
 export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings): HealthProblem[] {
-  const { failure, lagMs, pending, oldest, setAside } = status;
+  const { failure, interruption, count, bytes, lagMs, pending, oldest, setAside } = status;
+  const { filesMax, totalBytesMax, warnedShare } = FILE_LIMITS;
   const [firstSet] = setAside;
   const publish = {
     text: `compare them (nornicctl files list --set-aside), and then run ${sh`nornicctl files publish ${firstSet ?? "SET"}`}, or delete that set`,
@@ -22,9 +25,16 @@ export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings
     ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),
     ...problemIf("files_not_replicated", describe(status, "skipped", "is not replicated")),
     ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written")),
-    ...problemIf("files_behind", describe(status, "unwatched", "is scanned before each commit"), {
+    ...problemIf("files_behind", describe(status, "unwatched", "is scanned for each cut"), {
       remedy: { text: "raise the limit, or list fewer directories" },
     }),
+    ...problemIf("files_slow_database", describe(status, "slow", "is read whole for each cut")),
+    ...problemIf("files_interrupted", interruption && `the application was ended: ${interruption}`),
+    ...problemIf(
+      "files_near_limit",
+      Math.max(count / filesMax, bytes / totalBytesMax) >= warnedShare &&
+        `the ${count} listed files have ${Math.round(bytes / 2 ** 20)} MiB, and the limits are ${filesMax} files and ${totalBytesMax / 2 ** 20} MiB`,
+    ),
     ...problemIf(
       "files_behind",
       lagMs >= FILE_LIMITS.behindMs &&

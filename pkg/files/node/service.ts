@@ -8,11 +8,13 @@ import type { AnyReplicator } from "../../replication/client/index.js";
 import { reportStateProblems } from "../../replication/client/state-problems.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay, type Logger } from "../../runtime/index.js";
-import { repeatInBackground, systemTimers } from "../../runtime/node/time.js";
+import { sendSignal } from "../../runtime/node/processes.js";
+import { repeatInBackground, systemClock, systemTimers } from "../../runtime/node/time.js";
+import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.js";
 import type { FilesEntry } from "../../sqlite/format/files.js";
 import type { SqliteMachine } from "../../sqlite/replica/machine.js";
 import type { Sender } from "../../sqlite/session/sender.js";
-import { isDatabase, statOf } from "../disk/read-disk.js";
+import { hasSqliteHeader } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { FileSettings } from "../listed-paths.js";
 import type { MemberStatus, SendOptions } from "../protocol.js";
@@ -32,8 +34,16 @@ export interface FileServiceDeps {
   readonly sender: Sender;
   readonly floor: FloorGate;
   readonly logger: Logger;
-  /** The application's processes. */
-  pids(): readonly number[];
+}
+
+/** One start of the application's command. */
+export interface FileInstance {
+  /** Of its first process. */
+  readonly pid: number | undefined;
+  /** Those that the supervisor keeps stopped. A negative one is a group. */
+  suspendedPids(): readonly number[];
+  /** Ends it as a failure. */
+  fail(cause: string): void;
 }
 
 /**
@@ -51,10 +61,10 @@ export class FileService {
   readonly #thread: FilesThread;
   readonly #seeding: Seeding;
   #state: State = { name: "waiting" };
-  #hasInstance = false;
+  #instance: FileInstance | undefined;
+  #interruption: { readonly cause: string; readonly atMs: number } | undefined;
   #status: MemberStatus | undefined;
   #cancelTicks: Cancel | undefined;
-  #pids = "";
   /** Rejects at the next entry that fails. */
   #failure: Deferred<never> | undefined;
   #closing: Promise<void> | undefined;
@@ -68,6 +78,14 @@ export class FileService {
     this.#deps = deps;
     this.#thread = startFilesThread({
       send: (...args) => this.#send(...args),
+      resume: async (pids) => {
+        const kept = this.#instance?.suspendedPids() ?? [];
+        for (const pid of pids) if (!kept.includes(pid)) sendSignal(pid, "SIGCONT");
+      },
+      fail: (cause) => {
+        this.#interruption = { cause, atMs: systemClock.monotonicMs() };
+        this.#instance?.fail(cause);
+      },
       async whenReadable() {
         while (machine.replacing !== undefined) await machine.replacing;
       },
@@ -78,8 +96,7 @@ export class FileService {
       logger,
       memberCalls: replicator.memberCalls,
       wasAdopted:
-        database !== undefined &&
-        (isDatabase(database, statOf(database)) || existsSync(`${database}.original`)),
+        database !== undefined && (hasSqliteHeader(database) || existsSync(`${database}.original`)),
       supply: (roots) => this.#supply(roots),
     });
   }
@@ -92,23 +109,27 @@ export class FileService {
     machine.recallReaders.add(() =>
       machine.feed.isClosed ? service.close() : calls.call("closeReplica", []).catch(() => {}),
     );
-    const setup = { ...settings, replica: machine.file, reserveBytes: machine.reserveBytes };
+    const mark = `${FILES_VARIABLE}=${writerMark(settings.dataDir)}`;
+    const setup = { ...settings, mark, replica: machine.file, reserveBytes: machine.reserveBytes };
     await calls.call("open", [setup]).catch(async (error: unknown) => {
       await stop();
       throw error;
     });
     sender.beforeCommit = () =>
-      service.#state.name === "publishing" ? service.barrier() : undefined;
+      service.#state.name === "publishing" ? calls.call("barrier", ["commit"]) : undefined;
     reportStateProblems(replicator, () => problemsOf(service.status, settings));
     return service;
   }
 
   get status(): FilesStatus {
     const { settings } = this.#deps;
+    const { cause, atMs = 0 } = this.#interruption ?? {};
+    const isRecent = systemClock.monotonicMs() - atMs < FILE_LIMITS.interruptionMs;
     return {
       state: this.#state.name,
       paths: settings.listed,
       ...(this.#status ?? NO_STATUS),
+      ...(cause !== undefined && isRecent && { interruption: cause }),
       ...(this.#thread.failure && { failure: this.#thread.failure }),
     };
   }
@@ -131,11 +152,17 @@ export class FileService {
 
   /** Resolves when every earlier change is committed, and rejects if it cannot be. */
   barrier(): Promise<void> {
-    return this.#thread.calls.call("barrier", [this.#deps.pids()]);
+    return this.#thread.calls.call("barrier", ["response"]);
   }
 
-  onInstanceStarted(): void {
-    this.#hasInstance = true;
+  /** Sends the chunks of a file that is at rest, listed or not, so that the cut which finds it is quick. */
+  stage(file: string): Promise<void> {
+    return this.#thread.calls.call("stage", [file]);
+  }
+
+  onInstanceStarted(instance: FileInstance): void {
+    this.#instance = instance;
+    this.#thread.calls.tell("setInstance", [instance.pid]);
   }
 
   /**
@@ -148,13 +175,15 @@ export class FileService {
     try {
       if (this.#state.name !== "publishing" || this.#isDeposed) return;
       this.#failure = deferred();
-      await Promise.race([this.#thread.calls.call("drain", []), this.#failure.promise]);
+      const drained = this.#thread.calls.call("drain", [{ scans: true }]);
+      await Promise.race([drained, this.#failure.promise]);
     } catch (error) {
       if (!this.#isDeposed) throw new Error(`its last files were not logged: ${messageOf(error)}`);
     } finally {
       cancelProgress();
       this.#failure = undefined;
-      this.#hasInstance = false;
+      this.#instance = undefined;
+      this.#thread.calls.tell("setInstance", [undefined]);
     }
   }
 
@@ -174,7 +203,7 @@ export class FileService {
       await delay(systemTimers, POLL_MS);
     }
     if (this.#state.name === "idle") await this.#catchUp();
-    const setAsideCount = await this.#thread.calls.call("drain", []);
+    const setAsideCount = await this.#thread.calls.call("drain", [{ scans: false }]);
     await this.refresh();
     return setAsideCount;
   }
@@ -203,8 +232,12 @@ export class FileService {
   close(): Promise<void> {
     this.#cancelTicks?.();
     const { calls, stop } = this.#thread;
-    this.#closing ??= calls.call("close", []).then(stop, stop);
+    this.#closing ??= calls.call("close", [this.#hasInstance]).then(stop, stop);
     return this.#closing;
+  }
+
+  get #hasInstance(): boolean {
+    return this.#instance !== undefined;
   }
 
   get #isDeposed(): boolean {
@@ -278,9 +311,6 @@ export class FileService {
   #onTick(): void {
     const { calls } = this.#thread;
     const state = this.#state;
-    const pids = this.#deps.pids();
-    if (pids.join() !== this.#pids) calls.tell("setPids", [pids]);
-    this.#pids = pids.join();
     if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
     calls.tell("suspend", []);
     // The next tick repeats a failed attempt.
@@ -296,7 +326,7 @@ export class FileService {
     this.#status = status;
     for (const { kind, path, cause } of status.faults) {
       const effect = kind === "unwritable" ? "cannot be written" : "is not replicated";
-      if (!known.has(path) && kind !== "unwatched")
+      if (!known.has(path) && (kind === "unwritable" || kind === "skipped"))
         logger.log("warn", "file_failed", `[files] ${path} ${effect}: ${cause}`);
     }
     const { transfer, lagMs } = status;
@@ -310,16 +340,15 @@ export class FileService {
     logger.log("info", "files_progress", text);
   }
 
-  async #send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<number[]> {
+  async #send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<void> {
     const { sender, replicator } = this.#deps;
     const { term, isAwaited } = options;
     try {
       const data = sender.encode(["files", entry], bytes.length > 0 ? bytes : undefined);
       const claim = { files: isAwaited ? "awaited" : "background" } as const;
-      const after = await sender.send<number[]>(data, term === undefined ? {} : { term }, claim);
+      const after = await sender.send(data, term === undefined ? {} : { term }, claim);
       if (this.#deps.machine.getWALPosition().index < after.index)
         await replicator.read("ONE", { after, maxLagEntries: Number.MAX_SAFE_INTEGER });
-      return after.result;
     } catch (error) {
       this.#failure?.reject(error);
       throw error;
@@ -329,5 +358,5 @@ export class FileService {
 
 const NO_STATUS: MemberStatus = {
   ...{ count: 0, bytes: 0, pending: 0, lagMs: 0, oldest: null, transfer: null },
-  ...{ faults: [], faultCounts: {}, setAside: [] },
+  ...{ faults: [], faultCounts: {}, setAside: [], longestSuspensionMs: 0 },
 };

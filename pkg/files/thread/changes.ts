@@ -1,196 +1,249 @@
-/** Finds the paths that may differ from the log, from events and scans, and decides how urgent each is. */
+/** Finds the paths that may differ from the log, from events and scans, and knows since when they do. */
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
 import { codeOf } from "../../runtime/node/system-error.js";
 import { systemClock } from "../../runtime/node/time.js";
-import type { FilePath } from "../../sqlite/format/files.js";
-import { databaseOf, isDatabase, type Pause, statOf } from "../disk/read-disk.js";
-import { isReachable, TEMPORARY_PREFIX } from "../disk/write-disk.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { ListedPaths } from "../listed-paths.js";
-import type { Fault } from "../protocol.js";
-import { OpenFiles } from "./open-files.js";
-import { nameOf, type Place, type Reconciler } from "./reconciler.js";
-import type { FileRecord } from "./record.js";
-import type { ReplicaAccess } from "./replica-access.js";
-import type { Root } from "./root.js";
-import { Watcher } from "./watcher.js";
-import type { Urgent, WorkQueue } from "./work-queue.js";
+import { type FileContent, nameOf } from "../../sqlite/format/files.js";
+import { unitOf } from "../core/cut.js";
+import { type Pause, SIDE_FILES, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
+import { isApplied } from "../disk/side-files.js";
+import { TEMPORARY_PREFIX } from "../disk/write-disk.js";
+import type { MemberDeps } from "./deps.js";
+import { LostDirectory, type Place, statPlace } from "./directories.js";
+import { HAS_ORDERED_EVENTS, Watcher } from "./watcher.js";
 
 const ENTRIES_PER_PAUSE = 200;
 const WATCH_LIMIT = "the system's limit of watches is reached: raise fs.inotify.max_user_watches";
 
-export interface ChangesDeps {
-  readonly paths: ListedPaths;
-  readonly roots: ReadonlyMap<string, Root>;
-  readonly replica: ReplicaAccess;
-  readonly record: FileRecord;
-  readonly reconciler: Reconciler;
-  readonly queue: WorkQueue;
-  readonly faults: Map<string, Fault>;
-  readonly barrierFile: string;
-  /** Only the running application's changes can wait. */
-  isRunning(): boolean;
-  onEvent(): void;
-}
+type ChangesDeps = Pick<MemberDeps, "directories" | "replica" | "record" | "powerLoss" | "faults">;
 
-export const keyOf = ({ root, path: relative }: FilePath): string => `${root}\0${relative}`;
+/** What a cut has read so far. */
+type Readings = ReadonlyMap<
+  string,
+  { readonly stamp: Stamp; readonly content: FileContent | undefined }
+>;
 
 export class Changes {
-  readonly openFiles = new OpenFiles();
   readonly watcher: Watcher;
+  /** The paths that were taken and are not done, with the time of their oldest change. */
+  readonly pending = new Map<string, number>();
+  /** Only while the application has the disk is the loss of a directory an error. */
+  isRunning = false;
+  onEvent = (): void => {};
   readonly #deps: ChangesDeps;
-  readonly #reported = new Set<string>();
+  #reported = new Map<string, number>();
+  /** The reported paths below which everything may differ too. */
+  #moved = new Set<string>();
   readonly #unwatched = new Set<string>();
 
-  constructor(deps: ChangesDeps) {
+  constructor(deps: ChangesDeps, barrierFile: string) {
     this.#deps = deps;
-    this.watcher = new Watcher({ barrierFile: deps.barrierFile, onLost: () => this.reportAll() });
-  }
-
-  /** @returns undefined if this member does not list the root, or leaves the path out */
-  placeOf(key: string): Place | undefined {
-    const [root = "", relative = ""] = key.split("\0");
-    const listed = this.#deps.roots.get(root);
-    if (listed === undefined) return undefined;
-    const file = path.join(listed.absolute, relative);
-    return this.#deps.paths.isLeftOut(file) ? undefined : { root, path: relative, listed, file };
-  }
-
-  report(at: FilePath): void {
-    this.#reported.add(keyOf(at));
-    this.#deps.onEvent();
-  }
-
-  /** An unwatched directory is scanned, which renews the watches below it. */
-  reportAll(): void {
-    this.watcher.forgetAll();
-    for (const root of this.#deps.roots.keys()) this.report({ root, path: "" });
-  }
-
-  watchIfNew(at: Place): void {
-    const stats = statOf(at.file);
-    if (stats?.isDirectory() && !this.watcher.isWatching(at.file, stats.ino)) this.report(at);
-  }
-
-  /** Moves the reported paths, and the open files that have been closed, into the queue. */
-  triage(): void {
-    this.openFiles.expire();
-    const keys = new Set([...this.#reported, ...this.#unwatched]);
-    this.#reported.clear();
-    for (const [key, { reason }] of this.#deps.queue.postponed)
-      if (reason === "open") keys.add(key);
-    for (const key of keys) this.enqueue(key);
-  }
-
-  enqueue(key: string, cause?: Urgent): void {
-    const { queue, record, faults, isRunning } = this.#deps;
-    const at = this.placeOf(key);
-    if (at === undefined) return;
-    const nowMs = systemClock.monotonicMs();
-    let stats: Stats | undefined;
-    try {
-      const database = at.path === "" ? undefined : databaseOf(at.file);
-      const suffixLength = at.file.length - (database ?? at.file).length;
-      if (suffixLength > 0) {
-        this.enqueue(key.slice(0, -suffixLength), cause);
-        return;
-      }
-      stats = statOf(at.file);
-    } catch (error) {
-      faults.set(key, { kind: "skipped", path: nameOf(at), cause: (error as Error).message });
-      return;
-    }
-    const postpone = (reason: "open" | "change", delayMs: number): void =>
-      queue.postpone(key, reason, nowMs, delayMs);
-    if (!stats?.isDirectory()) this.#unwatched.delete(key);
-    const isDeep = stats?.isDirectory()
-      ? cause === undefined && !this.watcher.isWatching(at.file, stats.ino)
-      : cause === undefined && (at.path === "" || record.get(at)?.content?.kind === "directory");
-    if (!isRunning() || !stats?.isFile()) queue.addUrgent(key, isDeep, nowMs, cause);
-    else if (isDatabase(at.file, stats)) postpone("change", FILE_LIMITS.deferDatabaseMs);
-    else if (stats.size > FILE_LIMITS.awaitedBytesMax) postpone("change", FILE_LIMITS.deferMs);
-    else if (this.openFiles.isOpen(at.file)) postpone("open", FILE_LIMITS.deferMs);
-    else queue.addUrgent(key, isDeep, nowMs, cause);
-  }
-
-  /** The postponed paths with the modification time of a deleted database, or also the size of a deleted file. */
-  newNamesOf(deleted: readonly Place[]): string[] {
-    const { queue, record } = this.#deps;
-    const marks = new Set<string>();
-    for (const { kind, mtimeMs, size } of deleted.flatMap((at) => record.get(at)?.content ?? []))
-      marks.add(kind === "database" ? `${mtimeMs}` : `${mtimeMs} ${size}`);
-    if (marks.size === 0) return [];
-    return [...queue.postponed].flatMap(([key, { reason }]) => {
-      const at = reason === "recheck" ? undefined : this.placeOf(key);
-      const stats = at && statIfReadable(at);
-      const time = `${stats && Math.round(stats.mtimeMs)}`;
-      return marks.has(time) || marks.has(`${time} ${stats?.size}`) ? key : [];
+    this.watcher = new Watcher({
+      barrierFile,
+      onChange: (file, isMoved) => this.report(file, isMoved),
+      onLost: () => this.reportAll(),
     });
   }
 
+  get isEmpty(): boolean {
+    return this.#reported.size + this.pending.size === 0;
+  }
+
+  /** Every path that waits, with the time since which it does. */
+  *waiting(): Iterable<readonly [file: string, sinceMs: number]> {
+    yield* this.pending;
+    for (const one of this.#reported) if (!this.pending.has(one[0])) yield one;
+  }
+
+  /** The change of a side file is one of its database too. */
+  report(file: string, isMoved = false): void {
+    if (!this.#reported.has(file)) {
+      if (unitOf(file) !== file) this.report(unitOf(file));
+      if (this.#deps.directories.placeAt(file) === undefined) return;
+      this.#reported.set(file, systemClock.monotonicMs());
+    }
+    if (isMoved) this.#moved.add(file);
+    this.onEvent();
+  }
+
+  /** The next `take` scans everything, and renews the watches. */
+  reportAll(): void {
+    this.watcher.forgetAll();
+    for (const { absolute } of this.#deps.directories.active) this.report(absolute, true);
+  }
+
+  clear(): void {
+    for (const one of [this.pending, this.#reported, this.#moved, this.#unwatched]) one.clear();
+    this.watcher.forgetAll();
+  }
+
+  /** Finds what gives no event. @throws LostDirectory */
+  poll({ withMounts }: { readonly withMounts: boolean }): void {
+    const { directories, replica } = this.#deps;
+    for (const root of directories.active) {
+      const change = orUndefined(() => root.poll());
+      if (change === undefined) continue;
+      if (change === "changed") this.report(root.absolute, true);
+      else this.reportAll();
+      if (change === "lost" || (change === "removed" && !this.isRunning)) root.isTrusted = false;
+      if (change === "lost" && this.isRunning)
+        throw new LostDirectory(root.name, "was moved, unmounted or replaced by a link");
+      if (this.isRunning) directories.recordRoot(root, true);
+    }
+    if (!withMounts && directories.mounts.size === 0) return;
+    for (const at of directories.pollMounts().flatMap((one) => directories.placeAt(one) ?? [])) {
+      this.reportAll();
+      const kind = replica.files.get(at)?.content?.kind;
+      const hadFiles = kind === "directory" ? replica.files.pathsBelow(at).length > 0 : kind;
+      if (this.isRunning && hadFiles) throw new LostDirectory(nameOf(at), "has another mount");
+    }
+  }
+
+  /**
+   * Makes the reported paths pending, with what differs below them.
+   * @param readings - of a cut, which has just passed the barrier
+   * @returns the paths that have changed since the last call
+   */
+  async take(pause: Pause, readings?: Readings): Promise<Set<string>> {
+    const { directories } = this.#deps;
+    this.poll({ withMounts: false });
+    const [reported, moved] = [this.#reported, this.#moved];
+    [this.#reported, this.#moved] = [new Map(), new Set()];
+    const changed = new Set<string>();
+    const add = (file: string, sinceMs = systemClock.monotonicMs()): void => {
+      changed.add(file);
+      if (!this.pending.has(file)) this.pending.set(file, sinceMs);
+    };
+    for (const [file, sinceMs] of reported) add(file, sinceMs);
+    try {
+      const tops = new Set([...moved].filter((file) => this.#isTree(file, readings)));
+      const all = directories.active.map(({ absolute }) => absolute);
+      const polled = readings === undefined ? [] : HAS_ORDERED_EVENTS ? [...this.#unwatched] : all;
+      if (tops.size + polled.length === 0) return changed;
+      const scanned = new Set([...tops, ...polled]);
+      const onDiffers = ({ file }: Place): void => void (readings?.has(file) || add(file));
+      for (const top of scanned) if (!isBelow(top, scanned)) await this.scan(top, pause, onDiffers);
+      for (const [file, { stamp }] of readings ?? []) {
+        const now = (): string => stampOf(file, statOf(file)).text;
+        if (isBelow(file, tops) || (polled.length > 0 && (orUndefined(now) ?? "") !== stamp.text))
+          add(file);
+      }
+      this.poll({ withMounts: true });
+      return changed;
+    } catch (error) {
+      for (const file of moved) this.report(file, true);
+      throw error;
+    }
+  }
+
   /** Watches the directories in and below a path, and calls `onDiffers` for each path that may differ. */
-  async scan(top: Place, pause: Pause, onDiffers: (key: string) => void): Promise<void> {
-    const { replica, record, reconciler, faults } = this.#deps;
-    const unseen = new Set([...(await replica.get()).pathsBelow(top), ...record.pathsBelow(top)]);
-    const stack = isReachable(top.listed.absolute, top.path) ? [top.path] : [];
+  async scan(
+    file: string,
+    pause: Pause,
+    onDiffers: (at: Place) => void | Promise<void>,
+  ): Promise<void> {
+    const { replica, record, directories } = this.#deps;
+    const top = directories.placeAt(file);
+    if (top === undefined) return;
+    const below = [...replica.files.pathsBelow(top), ...record.pathsBelow(top)];
+    const unseen = new Set(below.map((one) => path.join(top.listed.absolute, one)));
+    const known = new Set<string>();
+    const stack = [file];
     let count = 0;
-    const visit = async (relative: string, isOnDisk: boolean): Promise<void> => {
-      const key = keyOf({ root: top.root, path: relative });
-      const at = this.placeOf(key);
+    const visit = async (at: Place | undefined): Promise<void> => {
       count += 1;
       if (count % ENTRIES_PER_PAUSE === 0) await pause();
       if (at === undefined) return;
-      const files = await replica.get();
-      try {
-        const stats = isOnDisk ? statOf(at.file) : undefined;
-        if (isOnDisk && stats === undefined && relative.includes("\ufffd"))
-          throw new Error("its name is not valid UTF-8");
-        if (stats?.isDirectory()) stack.push(...this.#list(at, stats));
-        else this.watcher.forget(at.file);
-        if (stats?.isFile() && relative !== "" && databaseOf(at.file) !== undefined) return;
-        if (!reconciler.isCurrent(at, stats, files)) onDiffers(key);
-        else faults.delete(key);
-      } catch (error) {
-        faults.set(key, { kind: "skipped", path: nameOf(at), cause: (error as Error).message });
-      }
+      const isCurrent = orUndefined(() => {
+        const stats = statPlace(at, known);
+        for (const one of this.#enter(at, stats)) stack.push(one);
+        return this.#isCurrent(at, isApplied(at.file, stats) ? undefined : stats);
+      });
+      if (!isCurrent) await onDiffers(at);
     };
-    for (let relative = stack.pop(); relative !== undefined; relative = stack.pop()) {
-      unseen.delete(relative);
-      await visit(relative, true);
+    for (let one = stack.pop(); one !== undefined; one = stack.pop()) {
+      unseen.delete(one);
+      await visit(directories.placeAt(one));
     }
-    for (const relative of unseen) await visit(relative, false);
+    for (const one of unseen) await visit(directories.placeAt(one));
   }
 
-  /** The watch begins first, so that no entry is missed by both. */
-  #list(at: Place, { ino }: Stats): string[] {
-    const { faults } = this.#deps;
-    const key = keyOf(at);
-    const below = (name: string): string => (at.path === "" ? name : `${at.path}/${name}`);
-    try {
-      this.watcher.watch(at.file, ino, (name) => {
-        const file = path.join(at.file, name);
-        this.watcher.forget(file);
-        if (!this.#deps.paths.isLeftOut(file)) this.report({ root: at.root, path: below(name) });
-      });
-      if (this.#unwatched.delete(key)) faults.delete(`${key}\0`);
-    } catch (error) {
-      if (codeOf(error) === "ENOENT") return [];
-      if (codeOf(error) !== "ENOSPC" && codeOf(error) !== "EMFILE") throw error;
-      this.#unwatched.add(key);
-      faults.set(`${key}\0`, { kind: "unwatched", path: nameOf(at), cause: WATCH_LIMIT });
+  /** True if the disk, the record and the log agree, as far as that is known without a read. */
+  #isCurrent(at: Place, stats: Stats | undefined): boolean {
+    const { record, replica, powerLoss } = this.#deps;
+    const [recorded, logged] = [record.get(at), replica.files.get(at)];
+    if (recorded === undefined) return stats === undefined && logged?.content === undefined;
+    return (
+      recorded.index === logged?.index &&
+      recorded.source === logged.source &&
+      recorded.content?.kind === logged.content?.kind &&
+      recorded.stamp === stampOf(at.file, stats).text &&
+      (stats === undefined || powerLoss.trustsStamp(stats.ctimeMs))
+    );
+  }
+
+  #isTree(file: string, readings: Readings | undefined): boolean {
+    const { directories, replica, record } = this.#deps;
+    const at = directories.placeAt(file);
+    if (at === undefined) return false;
+    if (at.path === "" || orUndefined(() => statOf(file))?.isDirectory()) return true;
+    const versions = [readings?.get(file), record.get(at), replica.files.get(at)];
+    return versions.some((one) => one?.content?.kind === "directory");
+  }
+
+  /** The watch begins first, so that no entry is missed by both. @returns the paths to visit next */
+  #enter(at: Place, stats: Stats | undefined): string[] {
+    const { file, listed } = at;
+    if (stats?.isDirectory()) {
+      if (!this.#watch(at, file, stats)) return [];
+      const names = readdirSync(file);
+      for (const name of names) removeIfAbandoned(file, name);
+      return names.map((name) => path.join(file, name));
     }
-    const names = readdirSync(at.file);
-    for (const name of names) removeIfAbandoned(at.file, name);
-    return names.map(below);
+    this.#setWatched(at, true);
+    // The events of a mounted file reach no directory.
+    if (stats !== undefined && this.#deps.directories.mounts.has(file))
+      this.#watch(at, file, stats);
+    else this.watcher.forget(file);
+    if (file !== listed.absolute || stats === undefined) return [];
+    const parent = path.dirname(file);
+    this.#watch(at, parent, statOf(parent) ?? stats);
+    return SIDE_FILES.map((suffix) => file + suffix);
+  }
+
+  /** @returns false if it has gone */
+  #watch(at: Place, target: string, stats: Stats): boolean {
+    try {
+      this.watcher.watch(target, stats);
+      this.#setWatched(at, true);
+    } catch (error) {
+      if (codeOf(error) === "ENOENT") return false;
+      if (codeOf(error) !== "ENOSPC" && codeOf(error) !== "EMFILE") throw error;
+      this.#setWatched(at, false);
+    }
+    return true;
+  }
+
+  #setWatched(at: Place, isWatched: boolean): void {
+    const { faults } = this.#deps;
+    if (isWatched && this.#unwatched.delete(at.file)) faults.delete(`${at.file}\0`);
+    if (isWatched) return;
+    this.#unwatched.add(at.file);
+    faults.set(`${at.file}\0`, { kind: "unwatched", path: nameOf(at), cause: WATCH_LIMIT });
   }
 }
 
-/** The comparison of the path reports an error. */
-export function statIfReadable({ file }: Place): Stats | undefined {
+function isBelow(file: string, tops: ReadonlySet<string>): boolean {
+  for (let end = file.lastIndexOf("/"); end > 0; end = file.lastIndexOf("/", end - 1))
+    if (tops.has(file.slice(0, end))) return true;
+  return false;
+}
+
+/** The reading of the path reports the error. */
+function orUndefined<T>(look: () => T): T | undefined {
   try {
-    return statOf(file);
+    return look();
   } catch {
     return undefined;
   }

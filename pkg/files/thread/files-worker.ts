@@ -9,6 +9,8 @@ serveCalls(
   port,
   fileHandlers({
     send: (...args) => host.call("send", args),
+    resume: (...args) => host.call("resume", args),
+    fail: (...args) => host.tell("fail", args),
     whenReadable: () => host.call("whenReadable", []),
     report: (...args) => host.tell("report", args),
     log: (...args) => host.tell("log", args),

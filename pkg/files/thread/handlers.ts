@@ -1,14 +1,17 @@
 import type { FilesHost, FilesSetup } from "../protocol.js";
 import { FileMember } from "./member.js";
+import { Writers } from "./writers.js";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
 
 /** The calls that the thread of the files serves. */
 export function fileHandlers(host: FilesHost) {
   let member: FileMember;
+  let writers: Writers;
   return {
     open(setup: FilesSetup): void {
-      member = new FileMember(setup, host);
+      writers = new Writers(setup.mark);
+      member = new FileMember(setup, host, writers);
     },
     newRoots: () => member.newRoots(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),
@@ -16,13 +19,16 @@ export function fileHandlers(host: FilesHost) {
     start: (term: number) => member.start(term),
     idle: () => member.idle(),
     suspend: () => member.suspend(),
-    setPids: (pids: readonly number[]) => member.setPids(pids),
-    barrier: (pids: readonly number[]) => member.barrier(pids),
-    drain: () => member.drain(),
+    setInstance(pid: number | undefined): void {
+      writers.instancePid = pid;
+    },
+    barrier: (purpose: "commit" | "response") => member.barrier(purpose),
+    stage: (file: string) => member.stage(file),
+    drain: (options: { readonly scans: boolean }) => member.drain(options),
     publish: (set: string, names: readonly string[]) => member.publish(set, names),
     status: () => member.status(),
     closeReplica: () => member.closeReplica(),
-    close: () => member.close(),
+    close: (hasInstance: boolean) => member.close(hasInstance),
     list: () => member.list(),
     listSetAside: () => member.listSetAside(),
   };

@@ -1,9 +1,9 @@
 import path from "node:path";
 import type { LoggedFiles } from "../../sqlite/file/file-tables.js";
-import type { FileContent } from "../../sqlite/format/files.js";
+import { type FileContent, nameOf } from "../../sqlite/format/files.js";
 import { statOf } from "../disk/read-disk.js";
 import { filesIn, type SetAside } from "../disk/set-aside.js";
-import { nameOf, visibleFile } from "./reconciler.js";
+import { visibleFiles } from "../disk/visible-files.js";
 
 export interface ListedFile extends Pick<FileContent, "kind" | "size" | "mode" | "mtimeMs"> {
   readonly path: string;
@@ -19,13 +19,9 @@ export interface SetAsideEntry {
 }
 
 export function listLogged(files: LoggedFiles): ListedFile[] {
-  const listed = files.changedSince(0).flatMap((at) => {
-    const content = visibleFile(files, at)?.content;
-    if (content === undefined || content.kind === "directory") return [];
-    const { kind, size, mode, mtimeMs } = content;
-    return { path: nameOf(at), kind, size, mode, mtimeMs };
-  });
-  return listed.sort((a, b) => (a.path < b.path ? -1 : 1));
+  return visibleFiles(files).flatMap(([at, { kind, size, mode, mtimeMs }]) =>
+    kind === "directory" ? [] : { path: nameOf(at), kind, size, mode, mtimeMs },
+  );
 }
 
 export function listSetAside(setAside: SetAside): SetAsideEntry[] {

@@ -1,569 +1,445 @@
 /** Keeps one member's listed paths and the log in agreement. It runs in a thread of its own. */
 
-import { mkdirSync, rmSync } from "node:fs";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { messageOf } from "../../base/message-of.js";
 import { replicatedFilesDirectory, setAsideFilesDirectory } from "../../data-dir/layout.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
-import { ReplicationError } from "../../replication/errors.js";
 import type { Cancel } from "../../runtime/index.js";
-import {
-  nextTurn,
-  repeatInBackground,
-  systemClock,
-  systemTimers,
-} from "../../runtime/node/time.js";
-import type { Phase } from "../core/view.js";
-import { type Pause, statOf } from "../disk/read-disk.js";
+import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
+import { nameOf } from "../../sqlite/format/files.js";
+import { unitOf } from "../core/cut.js";
+import { planStart } from "../core/plan.js";
+import { statOf } from "../disk/read-disk.js";
 import { SetAside } from "../disk/set-aside.js";
+import { isJournal } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
-import { ListedPaths } from "../listed-paths.js";
+import { ListedPaths, OWN_PREFIX } from "../listed-paths.js";
 import type { Fault, FilesHost, FilesSetup, MemberStatus } from "../protocol.js";
 import { randomName } from "../random-name.js";
-import { Changes, keyOf, statIfReadable } from "./changes.js";
+import { Changes } from "./changes.js";
+import { Cutter } from "./cutter.js";
+import type { MemberDeps, Stay } from "./deps.js";
+import { Directories, LostDirectory, type Place } from "./directories.js";
+import { Following, isSeeded } from "./following.js";
 import { type ListedFile, listLogged, listSetAside, type SetAsideEntry } from "./listing.js";
 import { PowerLoss } from "./power-loss.js";
 import { publishSet } from "./publish-set.js";
-import { Publisher } from "./publisher.js";
-import { nameOf, type Place, Reconciler, type Result } from "./reconciler.js";
-import { FileRecord } from "./record.js";
-import { ReplicaAccess } from "./replica-access.js";
-import { ABSENT, Root } from "./root.js";
-import { type Urgent, WorkQueue } from "./work-queue.js";
+import { Publisher, type Sending } from "./publisher.js";
+import { notLogged, Publishing } from "./publishing.js";
+import { FileRecord, stampToRecord } from "./record.js";
+import { ReplicaAccess, Superseded } from "./replica-access.js";
+import type { Root } from "./root.js";
 
-const ATTEMPTS_MAX = 3;
+const PASSES_MAX = 3;
 const TICKS_PER_REPORT = 4;
 
-/** One stay in a phase. `starting` continues as `running`. */
-interface Stay {
-  phase: Phase;
-  readonly term: number | undefined;
-  readonly source: string;
-  /** The roots that it covers. Undefined: those that the log knows. */
-  readonly only?: readonly string[] | undefined;
-  readonly controller: AbortController;
-  /** The log's changes up to this index are in the queue. Undefined before the first scan. */
-  seenIndex: number | undefined;
-  knownRoots: readonly string[];
-  nextScanMs: number;
-  isForced: boolean;
+/**
+ * In the record, from the start of an instance until a clean stop, or until the disk has the log's
+ * files again. Without a source, the disk is no state of those files.
+ */
+const UNCLEAN = "instance";
+interface LastInstance {
+  readonly source?: string;
+  readonly layout?: string;
 }
 
+type State = { readonly stay: Stay; readonly following: Following; abort(): void } & (
+  | { phase: "seeding" | "starting" | "idle" }
+  | { phase: "running"; readonly publishing: Publishing }
+);
+
 export class FileMember {
-  readonly #host: FilesHost;
-  readonly #paths: ListedPaths;
-  readonly #roots: ReadonlyMap<string, Root>;
-  readonly #replica: ReplicaAccess;
-  readonly #record: FileRecord;
-  readonly #powerLoss: PowerLoss;
-  readonly #setAside: SetAside;
-  readonly #reconciler: Reconciler;
+  readonly #deps: MemberDeps;
+  /** For the operator's requests, which must not see the snapshot of a pass. */
+  readonly #view: ReplicaAccess;
+  readonly #replicaFile: string;
   readonly #changes: Changes;
-  readonly #queue = new WorkQueue();
-  readonly #faults = new Map<string, Fault>();
-  /** The paths that a full disk has refused. Each commit waits for them again. */
-  readonly #refused = new Set<string>();
   readonly #cancelTicks: Cancel;
   /** Undefined while it is unknown which member runs the next instance. */
-  #stay: Stay | undefined;
-  /** The end of the operations that use the queue, which run one at a time. */
+  #state: State | undefined;
+  /** The end of the operations that use the disk, which run one at a time. */
   #tail: Promise<unknown> = Promise.resolve();
-  #isWorkScheduled = false;
-  #cancelGathering: Cancel | undefined;
-  /** The postponed path that is being transferred. */
-  #background: Pick<Urgent, "key" | "sinceMs"> | undefined;
+  readonly #publications = new Set<ReplicaAccess>();
+  #isPassScheduled = false;
+  #scanMs = 0;
   #ticks = 0;
 
   /** @throws ReplicationError `INVALID` if the settings are, or another member has a listed path */
-  constructor(setup: FilesSetup, host: FilesHost) {
+  constructor(setup: FilesSetup, host: FilesHost, writers: MemberDeps["writers"]) {
     const directory = replicatedFilesDirectory(setup);
-    const temporaryDir = path.join(directory, "copies");
-    this.#host = host;
-    this.#paths = new ListedPaths(setup);
-    rmSync(temporaryDir, { recursive: true, force: true });
-    mkdirSync(temporaryDir, { recursive: true, mode: 0o700 });
+    const paths = new ListedPaths(setup);
+    // 0.9.0 keeps copies of databases there.
+    rmSync(path.join(directory, "copies"), { recursive: true, force: true });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
     const record = new FileRecord(path.join(directory, "record.db"));
-    this.#record = record;
-    this.#roots = new Map(this.#paths.roots.map((one) => [one.name, new Root(one)]));
-    for (const root of this.#roots.values()) {
-      root.attach();
-      if (root.defect === "shared") throw sharedError(root);
-      root.isTrusted = [root.identity, ABSENT].includes(record.state(stateOf(root)) ?? "");
-    }
-    const replica = new ReplicaAccess(setup.replica, host);
-    this.#replica = replica;
-    this.#powerLoss = new PowerLoss(record);
-    this.#setAside = new SetAside(setAsideFilesDirectory(setup));
-    this.#reconciler = new Reconciler({
-      ...{ host, replica, record, temporaryDir, reserveBytes: setup.reserveBytes },
-      setAside: this.#setAside,
-      powerLoss: this.#powerLoss,
-    });
-    this.#changes = new Changes({
-      ...{ replica, record, paths: this.#paths, roots: this.#roots, queue: this.#queue },
-      reconciler: this.#reconciler,
-      faults: this.#faults,
-      barrierFile: path.join(directory, "barrier"),
-      isRunning: () => this.#stay?.phase === "running",
-      onEvent: () => {
-        this.#cancelGathering ??= systemTimers.after(FILE_LIMITS.gatherMs, () => this.#wake());
-      },
-    });
+    this.#deps = {
+      host,
+      record,
+      writers,
+      directory,
+      reserveBytes: setup.reserveBytes,
+      directories: new Directories(paths, record),
+      replica: new ReplicaAccess(setup.replica, host),
+      powerLoss: new PowerLoss(record),
+      setAside: new SetAside(setAsideFilesDirectory(setup)),
+      faults: new Map(),
+      progress: { transfer: null, longestSuspensionMs: 0 },
+    };
+    this.#replicaFile = setup.replica;
+    this.#view = new ReplicaAccess(setup.replica, host);
+    this.#changes = new Changes(this.#deps, path.join(directory, "barrier"));
+    this.#changes.onEvent = () => this.#publishing?.onEvent();
     this.#cancelTicks = repeatInBackground(FILE_LIMITS.tickMs, () => this.#onTick());
   }
 
   /** The listed paths that the log does not know yet. */
   async newRoots(): Promise<string[]> {
-    const { roots } = (await this.#replica.get()).totals();
-    return [...this.#roots.keys()].filter((name) => !roots.includes(name));
+    const totals = (await this.#view.open()).totals();
+    return this.#deps.directories.roots.flatMap(({ name }) => (isSeeded(name, totals) ? [] : name));
   }
 
   /** Publishes those of this member's files that the log lacks. */
   async seed(roots: readonly string[], term: number | undefined): Promise<void> {
-    const stay = this.#enter("seeding", term, roots);
-    await this.#exclusive(() => this.#compareAll(stay));
-    for (const root of this.#rootsOf(stay)) this.#recordRoot(root, true);
-    if (this.#stay === stay) this.suspend();
+    const { directories } = this.#deps;
+    const state = this.#enter("seeding", term, roots);
+    const cutter = new Cutter(this.#deps, sendingOf(state.stay));
+    await this.#exclusive(state, async () => {
+      state.following.seenIndex = undefined;
+      const places = await state.following.pass("seeding", true);
+      const files = new Set(places.map(({ file }) => file));
+      // Another member has supplied the database of such a journal.
+      const own = places.filter(({ file }) => files.has(unitOf(file)) || !isJournal(file));
+      own.sort((a, b) => (a.file < b.file ? -1 : 1));
+      while (own.length > 0) await this.#supply(cutter, own.splice(0, FILE_LIMITS.seededFilesMax));
+    });
+    for (const root of directories.active) directories.recordRoot(root, true);
+    if (this.#state === state) this.suspend();
   }
 
   async markSeeded(seeded: readonly string[], term: number): Promise<void> {
-    const refusal = await this.#publisher(this.#enter("seeding", term, [])).flush({ seeded });
-    if (refusal !== undefined) throw refusal;
+    const { stay } = this.#enter("seeding", term, []);
+    await new Publisher(this.#deps, sendingOf(stay)).finish({ seeded });
   }
 
   /**
-   * Gives the disk the log's files, and from then on publishes its changes.
-   * @throws Error if the disk lacks one of them
+   * Brings the disk and the log into agreement, and from then on publishes the disk's changes.
+   * @throws Error if the disk lacks one of the log's files
    */
   async start(term: number): Promise<void> {
-    const stay = this.#enter("starting", term);
-    await this.#exclusive(() => this.#compareAll(stay));
-    const shared = [...this.#roots.values()].find(({ defect }) => defect === "shared");
-    const fault = [...this.#faults.values()].find(({ kind }) => kind === "unwritable");
-    if (shared ?? fault) this.suspend();
-    if (shared) throw sharedError(shared);
-    if (fault) throw new Error(`${fault.path} cannot be written: ${fault.cause}`);
-    this.#settle(stay, true);
-    stay.phase = "running";
-    this.#changes.reportAll();
+    const state = this.#enter("starting", term);
+    const plan = await this.#exclusive(state, () => this.#prepare(state));
+    const { stay, following } = state;
+    const onFailure = (error: Error): void => {
+      if (error instanceof LostDirectory) this.#setUnclean({});
+      this.#deps.host.fail(error.message);
+    };
+    const changes = this.#changes;
+    const publishing = new Publishing({ ...this.#deps, changes, following, onFailure }, stay);
+    stay.signal.throwIfAborted();
+    changes.isRunning = true;
+    this.#state = { ...state, phase: "running", publishing };
+    try {
+      await publishing.barrier("start");
+    } catch (error) {
+      if (plan === "disk" && Object(error).cause instanceof LostDirectory) return this.start(term);
+      // The application may be the one that can free space.
+      if (!isDiskRefusal(error)) throw error;
+    }
   }
 
   /** Keeps the disk current while another member leads. */
   async idle(): Promise<void> {
-    const stay = this.#enter("idle", undefined);
-    await this.#exclusive(() => this.#compareAll(stay));
-    this.#settle(stay, false);
+    const state = this.#enter("idle", undefined);
+    if (this.#lastInstance() !== undefined) this.#setUnclean({});
+    await this.#exclusive(state, () => this.#follow(state, false));
   }
 
   /** Leaves the disk and the log alone. */
   suspend(): void {
-    this.#stay?.controller.abort();
-    this.#stay = undefined;
-    this.#queue.failWaiters(notLogged("this member no longer leads"));
-    this.#queue.clear();
-    this.#refused.clear();
-    this.#changes.watcher.forgetAll();
+    const ended = this.#publishing?.ended;
+    this.#tail = this.#tail.then(() => ended);
+    this.#state?.abort();
+    this.#state = undefined;
+    this.#changes.isRunning = false;
+    this.#changes.clear();
   }
 
-  setPids(pids: readonly number[]): void {
-    this.#changes.openFiles.pids = pids;
+  barrier(purpose: "commit" | "response"): Promise<void> {
+    const publishing = this.#publishing;
+    return publishing?.barrier(purpose) ?? Promise.reject(notLogged("this member no longer leads"));
   }
 
-  /** FS-4: resolves when the small, closed files that have changed before this call are logged. */
-  async barrier(pids: readonly number[]): Promise<void> {
-    this.setPids(pids);
-    await this.#changes.watcher.passBarrier();
-    const stay = this.#stay;
-    if (stay?.phase !== "running") throw notLogged("this member no longer leads");
-    this.#triage(stay);
-    for (const key of this.#refused) this.#changes.enqueue(key);
-    const logged = this.#queue.awaitUrgent();
-    if (logged !== undefined) this.#wake();
-    return logged;
+  async stage(file: string): Promise<void> {
+    await this.#publishing?.stager.stage(file);
   }
 
   /**
    * Finishes every pending change now.
+   * @param options - `scans` also finds the changes that gave no event
    * @returns how many files this member has set aside since it started
    */
-  async drain(): Promise<number> {
-    await this.#changes.watcher.passBarrier();
-    const stay = this.#stay;
-    if (stay === undefined) return this.#setAside.movedCount;
-    await this.#exclusive(async () => {
-      stay.isForced = true;
-      try {
-        await this.#work(stay);
-        // Space may have returned, or a file that was set aside may have been in the way.
-        for (const [key, { kind }] of this.#faults)
-          if (kind !== "unwatched") this.#changes.enqueue(key);
-        await this.#work(stay);
-      } finally {
-        stay.isForced = false;
-      }
-    });
-    return this.#setAside.movedCount;
+  async drain({ scans }: { readonly scans: boolean }): Promise<number> {
+    const { faults, setAside } = this.#deps;
+    const state = this.#state;
+    // Space may have returned, or a file that was set aside may have been in the way.
+    const retry = (): void => {
+      for (const file of faults.keys()) if (!file.includes("\0")) this.#changes.report(file);
+    };
+    if (state?.phase === "running") {
+      if (scans) await state.publishing.scan();
+      retry();
+      await state.publishing.barrier("stop");
+    } else if (state?.phase === "idle") {
+      await this.#changes.watcher.passBarrier();
+      await this.#exclusive(state, async () => {
+        await this.#follow(state, true);
+        retry();
+        await this.#follow(state, true);
+      });
+    }
+    return setAside.movedCount;
   }
 
   /** @returns the published paths */
-  publish(set: string, names: readonly string[]): Promise<string[]> {
-    const publisher = new Publisher({
-      ...{ host: this.#host, replica: this.#replica, source: randomName(), term: undefined },
-      signal: new AbortController().signal,
-      isAwaited: () => false,
-      onFailure(error) {
-        throw error;
-      },
-    });
-    const placeOf = (at: Parameters<typeof keyOf>[0]): Place | undefined =>
-      this.#changes.placeOf(keyOf(at));
-    const deps = { replica: this.#replica, reconciler: this.#reconciler, setAside: this.#setAside };
-    return publishSet({ ...deps, publisher, placeOf }, set, names);
+  async publish(set: string, names: readonly string[]): Promise<string[]> {
+    const replica = new ReplicaAccess(this.#replicaFile, this.#deps.host);
+    this.#publications.add(replica);
+    try {
+      return await publishSet({ ...this.#deps, replica, faults: new Map() }, set, names);
+    } finally {
+      this.#publications.delete(replica);
+      replica.close();
+    }
   }
 
-  /** A snapshot or an import replaces the replica, so everything is compared again. */
+  /** A snapshot or an import replaces the replica, so an idle member compares everything again. */
   closeReplica(): void {
-    this.#replica.close();
-    if (this.#stay !== undefined) this.#stay.seenIndex = undefined;
+    for (const one of [this.#deps.replica, this.#view, ...this.#publications]) one.close();
+    if (this.#state?.phase === "idle") this.#state.following.seenIndex = undefined;
   }
 
   async status(): Promise<MemberStatus> {
-    const { count, bytes } = (await this.#replica.get()).totals();
-    const pending = [...this.#queue.pending(), ...(this.#background ? [this.#background] : [])];
-    const oldest = pending.reduce((a, b) => (a && a.sinceMs <= b.sinceMs ? a : b), pending[0]);
-    const place = oldest && this.#changes.placeOf(oldest.key);
+    const { directories, progress, setAside } = this.#deps;
+    const { count, bytes } = (await this.#view.open()).totals();
+    let [pending, oldest, sinceMs] = [0, "", systemClock.monotonicMs()];
+    for (const one of this.#changes.waiting()) {
+      pending += 1;
+      if (one[1] < sinceMs) [oldest, sinceMs] = one;
+    }
+    const place = directories.placeAt(oldest);
     const faults: Fault[] = [];
     const faultCounts: Partial<Record<Fault["kind"], number>> = {};
-    const ofRoots = [...this.#roots.values()].flatMap((root) => faultOf(root) ?? []);
-    for (const fault of [...ofRoots, ...this.#faults.values()]) {
-      const number = (faultCounts[fault.kind] ?? 0) + 1;
-      faultCounts[fault.kind] = number;
-      if (number <= FILE_LIMITS.namedMax) faults.push(fault);
+    const shared = directories.roots.filter(({ isShared }) => isShared).map(sharedFault);
+    for (const { kind, path, cause } of [...shared, ...this.#deps.faults.values()]) {
+      faultCounts[kind] = (faultCounts[kind] ?? 0) + 1;
+      if (faultCounts[kind] <= FILE_LIMITS.namedMax) faults.push({ kind, path, cause });
     }
     return {
-      ...{ count, bytes, faults, faultCounts, pending: pending.length },
-      lagMs: oldest ? Math.round(systemClock.monotonicMs() - oldest.sinceMs) : 0,
+      ...progress,
+      count,
+      bytes,
+      faults,
+      faultCounts,
+      pending,
+      lagMs: Math.round(systemClock.monotonicMs() - sinceMs),
       oldest: place ? nameOf(place) : null,
-      transfer: this.#reconciler.transfer,
-      setAside: this.#setAside.unreviewedSets(),
+      setAside: setAside.unreviewedSets(),
     };
   }
 
   /** The files and links of the log, also under paths that this member does not list. */
   async list(): Promise<ListedFile[]> {
-    return listLogged(await this.#replica.get());
+    return listLogged(await this.#view.open());
   }
 
   listSetAside(): SetAsideEntry[] {
-    return listSetAside(this.#setAside);
+    return listSetAside(this.#deps.setAside);
   }
 
   /** Does not wait for the current operation, which may be waiting for a leader. */
-  close(): void {
+  close(hasInstance: boolean): void {
+    const { directories, powerLoss, record } = this.#deps;
+    const isLogged = this.#publishing && this.#changes.isEmpty && this.#lastInstance()?.source;
+    if (isLogged && !hasInstance) this.#setUnclean(undefined);
     this.suspend();
     this.#cancelTicks();
     this.#changes.watcher.close();
-    this.#replica.close();
-    for (const root of this.#roots.values()) root.detach();
-    this.#powerLoss.recordStop();
-    this.#record.close();
+    this.closeReplica();
+    directories.close();
+    powerLoss.recordStop();
+    record.close();
   }
 
-  #enter(phase: Phase, term: number | undefined, only?: readonly string[]): Stay {
+  get #publishing(): Publishing | undefined {
+    return this.#state?.phase === "running" ? this.#state.publishing : undefined;
+  }
+
+  #enter(
+    phase: "seeding" | "starting" | "idle",
+    term: number | undefined,
+    only?: readonly string[],
+  ): State {
     this.suspend();
-    this.#faults.clear();
-    this.#stay = {
-      ...{ phase, term, only, source: randomName(), controller: new AbortController() },
-      ...{ seenIndex: undefined, knownRoots: [], isForced: false },
-      nextScanMs: systemClock.monotonicMs() + FILE_LIMITS.rescanMs,
+    this.#deps.faults.clear();
+    const controller = new AbortController();
+    const stay = { term, source: randomName(), signal: controller.signal };
+    const following = new Following(this.#deps, this.#changes, stay, only);
+    this.#scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
+    this.#state = { phase, stay, following, abort: () => controller.abort() };
+    return this.#state;
+  }
+
+  /** An operation begins again if the replica is replaced under it. */
+  #exclusive<T>({ stay }: State, operation: () => Promise<T>): Promise<T> {
+    const attempt = async (): Promise<T> => {
+      for (;;) {
+        stay.signal.throwIfAborted();
+        try {
+          await this.#deps.replica.open();
+          return await operation();
+        } catch (error) {
+          if (!(error instanceof Superseded)) throw error;
+        }
+      }
     };
-    return this.#stay;
-  }
-
-  #rootsOf({ only, knownRoots }: Stay): Root[] {
-    return [...this.#roots.values()].filter(({ name }) => (only ?? knownRoots).includes(name));
-  }
-
-  #settle(stay: Stay, isTrusted: boolean): void {
-    this.#checkRoots(stay);
-    for (const root of this.#rootsOf(stay)) this.#recordRoot(root, isTrusted);
-    this.#powerLoss.settle();
-  }
-
-  #recordRoot(root: Root, isTrusted: boolean): void {
-    root.isTrusted = isTrusted;
-    this.#record.setState(stateOf(root), root.identity);
-  }
-
-  #exclusive<T>(operation: () => Promise<T>): Promise<T> {
-    const result = this.#tail.then(operation);
+    const result = this.#tail.then(attempt);
     this.#tail = result.catch(() => {});
     return result;
   }
 
+  /** What cannot be logged is left to the start, which reports it or sets it aside. */
+  async #supply(cutter: Cutter, places: readonly Place[]): Promise<void> {
+    const { directories, record } = this.#deps;
+    const readMs = systemClock.wallMs();
+    const taken = await cutter.take({
+      pending: places.map(({ file }) => file),
+      placeAt: (file) => directories.placeAt(file),
+      changes: async () => new Set(),
+      waitedMs: () => undefined,
+      accepts: () => true,
+    });
+    record.atOnce(() => {
+      for (const [{ at, stamp, content }, version] of taken?.logged ?? [])
+        if (version && content) record.set(at, { ...version, stamp: stampToRecord(stamp, readMs) });
+    });
+  }
+
+  /** FS-11: decides all listed paths together, and leaves pending what the first cut publishes. */
+  async #prepare({ stay, following }: State): Promise<ReturnType<typeof planStart>> {
+    const { directories, faults, powerLoss, record, replica } = this.#deps;
+    following.seenIndex = undefined;
+    following.noteLog();
+    this.#changes.poll({ withMounts: true });
+    const last = this.#lastInstance();
+    const { index } = replica.files.totals();
+    const isKept = (root: Root): boolean => root.isTrusted && !this.#wasEmptied(root);
+    const plan = planStart({
+      isUnclean: last !== undefined,
+      hasLastCut:
+        replica.files.lastIndexOf(last?.source ?? "") === index && record.lastIndex() <= index,
+      isSameBoot: powerLoss.isSameBoot,
+      hasSameDirectories: last?.layout === directories.layout && directories.roots.every(isKept),
+    });
+    if (plan === "log") this.#setUnclean({});
+    if (plan === "log") for (const root of directories.roots) root.isTrusted = false;
+    const edited: Place[] = [];
+    for (let passes = 0; plan !== "disk" && passes < PASSES_MAX; passes += 1) {
+      for (const at of await following.pass("starting", true)) edited.push(at);
+      if (this.#changes.pending.size === 0) break;
+    }
+    for (const root of directories.roots) root.renewLock();
+    this.#changes.poll({ withMounts: true });
+    directories.refuseShared();
+    const [restless] = this.#changes.pending.keys();
+    const fault = [...faults.values()].find(({ kind }) => kind === "unwritable");
+    if (fault) throw new Error(`${fault.path} cannot be written: ${fault.cause}`);
+    if (restless) throw new Error(`${restless} cannot be written: it keeps changing`);
+    for (const { file } of edited) this.#changes.report(file);
+    this.#settle(true);
+    this.#setUnclean({ source: stay.source, layout: directories.layout });
+    return plan;
+  }
+
+  /** FS-5: it is more likely that the files were lost with the node than that the application deleted all. */
+  #wasEmptied({ name, absolute }: Root): boolean {
+    const { files } = this.#deps.replica;
+    const top = { root: name, path: "" };
+    const stats = statOf(absolute);
+    if (!stats?.isDirectory()) return !stats && files.get(top)?.content !== undefined;
+    const isEmpty = readdirSync(absolute).every((one) => one.startsWith(OWN_PREFIX));
+    return isEmpty && files.pathsBelow(top).length > 0;
+  }
+
+  /** After an unclean end, nothing that differs may stay, or a later start would publish it alone. */
+  async #follow({ following }: State, isForced: boolean): Promise<void> {
+    const isUnclean = this.#lastInstance() !== undefined;
+    await following.pass("idle", isForced || isUnclean);
+    const isWritten = ![...this.#deps.faults.values()].some(({ kind }) => kind === "unwritable");
+    if (this.#changes.pending.size > 0) return;
+    this.#settle(false);
+    if (isUnclean && isWritten) this.#setUnclean(undefined);
+  }
+
+  #settle(isTrusted: boolean): void {
+    const { directories, powerLoss, record } = this.#deps;
+    record.atOnce(() => {
+      for (const root of directories.active) directories.recordRoot(root, isTrusted);
+      powerLoss.settle();
+    });
+  }
+
+  #lastInstance(): LastInstance | undefined {
+    return JSON.parse(this.#deps.record.state(UNCLEAN) ?? "null") ?? undefined;
+  }
+
+  #setUnclean(last: LastInstance | undefined): void {
+    this.#deps.record.setState(UNCLEAN, JSON.stringify(last ?? null));
+  }
+
   #onTick(): void {
+    const { directories, host } = this.#deps;
+    const state = this.#state;
+    this.#publishing?.onTick();
+    if (state?.phase === "idle") this.#schedulePass(state);
     this.#ticks += 1;
-    this.#wake();
     if (this.#ticks % TICKS_PER_REPORT !== 0) return;
-    this.status().then(
-      (status) => this.#host.report(status),
-      () => {},
-    );
-  }
-
-  #wake(): void {
-    this.#cancelGathering?.();
-    this.#cancelGathering = undefined;
-    const stay = this.#stay;
-    if (stay?.phase !== "running" && stay?.phase !== "idle") return;
-    // A long transfer takes urgent paths in its pauses.
-    if (stay.phase === "running") this.#triage(stay);
-    if (this.#isWorkScheduled) return;
-    this.#isWorkScheduled = true;
-    this.#exclusive(() => {
-      this.#isWorkScheduled = false;
-      return this.#work(stay);
-    }).catch((error: unknown) => {
-      if (stay.controller.signal.aborted) return;
-      this.#queue.failWaiters(notLogged(messageOf(error)));
-      this.#changes.reportAll();
-      this.#host.log("error", "files_failed", `[files] A comparison failed: ${messageOf(error)}`);
-    });
-  }
-
-  #triage(stay: Stay): void {
-    this.#checkRoots(stay);
-    this.#changes.triage();
-  }
-
-  /** No watch covers a listed path itself, because its parent may not exist. */
-  #checkRoots(stay: Stay): void {
-    for (const root of this.#rootsOf(stay)) {
-      const at = { root: root.name, path: "" };
-      try {
-        if (!root.isInPlace && stay.phase === "running") root.defect ??= "replaced";
-        else if (!root.isInPlace || (root.defect && stay.phase !== "running")) {
-          root.isTrusted &&= root.isInPlace;
-          root.detach();
-          this.#changes.watcher.forget(root.absolute);
-        }
-        if (root.defect !== undefined) continue;
-        const stats = statOf(root.absolute);
-        if (root.attach(stats) && stay.phase === "running") this.#recordRoot(root, true);
-        const isKnown = stats?.isDirectory()
-          ? this.#changes.watcher.isWatching(root.absolute, stats.ino)
-          : this.#reconciler.isRecorded({ ...at, listed: root, file: root.absolute }, stats);
-        if (!isKnown && !this.#faults.has(keyOf(at))) this.#changes.enqueue(keyOf(at));
-      } catch (error) {
-        this.#faults.set(keyOf(at), { kind: "skipped", path: root.name, cause: messageOf(error) });
-      }
-    }
-  }
-
-  async #compareAll(stay: Stay): Promise<void> {
-    await this.#followLog(stay);
-    this.#checkRoots(stay);
-    await this.#runUrgent(stay);
-  }
-
-  async #work(stay: Stay): Promise<void> {
-    await this.#followLog(stay);
-    this.#triage(stay);
-    await this.#runUrgent(stay);
-    const pause = async (): Promise<void> => {
-      await this.#pause(stay);
-      await this.#runUrgent(stay);
+    const report = async (): Promise<void> => {
+      host.report(await this.status());
+      // A new lock file in a directory that is being emptied would make its removal fail.
+      for (const root of this.#state && this.#changes.isEmpty ? directories.active : [])
+        if (root.renewLock()) directories.recordRoot(root, root.isTrusted);
     };
-    await this.#runPostponed(stay, pause);
-    if (systemClock.monotonicMs() < stay.nextScanMs) return;
-    for (const { name } of this.#rootsOf(stay)) {
-      const at = this.#activePlace(stay, keyOf({ root: name, path: "" }));
-      if (at) await this.#changes.scan(at, pause, (key) => this.#changes.enqueue(key));
-    }
-    stay.nextScanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
-    const isQuiet = [...this.#queue.pending()].length === 0;
-    if (stay.phase === "running" && isQuiet && (await this.#replica.get()).hasUnusedChunks())
-      await this.#publisher(stay).flush({ sweeps: true });
+    report().catch(() => {});
   }
 
-  /** Queues what other members have published, or every root if the replica cannot say that. */
-  async #followLog(stay: Stay): Promise<void> {
-    const files = await this.#replica.get();
-    stay.controller.signal.throwIfAborted();
-    const { index, prunedIndex, roots } = files.totals();
-    const { seenIndex = -1, knownRoots } = stay;
-    if (index === seenIndex) return;
-    stay.seenIndex = index;
-    stay.knownRoots = roots;
-    const nowMs = systemClock.monotonicMs();
-    const isIncremental = seenIndex >= prunedIndex && seenIndex < index;
-    for (const { name } of this.#rootsOf(stay)) {
-      if (!isIncremental || !knownRoots.includes(name))
-        this.#queue.addUrgent(keyOf({ root: name, path: "" }), true, nowMs);
-    }
-    for (const at of isIncremental ? files.changedSince(seenIndex) : []) {
-      if (this.#record.get(at)?.index !== files.get(at)?.index)
-        this.#queue.addUrgent(keyOf(at), false, nowMs);
-    }
-  }
-
-  async #runUrgent(stay: Stay): Promise<void> {
-    const pause = (): Promise<void> => this.#pause(stay);
-    const publisher = this.#publisher(stay);
-    while (this.#queue.hasUrgent) {
-      await pause();
-      // Scans come first, so that the order of `#inOrder` holds for all paths that they find.
-      const scans = this.#queue.takeScans();
-      for (const one of scans) await this.#scan(stay, one, pause);
-      const taken = scans.length > 0 ? [] : this.#queue.take();
-      for (const [one, at] of await this.#inOrder(stay, taken))
-        await this.#reconcile(stay, at, one, { publisher, pause });
-      await publisher.flush();
-      this.#queue.finish();
-    }
-  }
-
-  async #scan(stay: Stay, cause: Urgent, pause: Pause): Promise<void> {
-    const at = this.#activePlace(stay, cause.key);
-    this.#changes.openFiles.expire();
-    if (at) await this.#changes.scan(at, pause, (key) => this.#changes.enqueue(key, cause));
-  }
-
-  /**
-   * A publication sends deletions last, so that a renamed file keeps its chunks. A member that writes
-   * removes first, from the deepest path on, so that a file can take the place of a directory.
-   */
-  async #inOrder(stay: Stay, taken: readonly Urgent[]): Promise<(readonly [Urgent, Place])[]> {
-    const files = await this.#replica.get();
-    const present: (readonly [Urgent, Place])[] = [];
-    const gone: typeof present = [];
-    const isRunning = stay.phase === "running";
-    for (const one of taken.toSorted((a, b) => (a.key < b.key ? -1 : 1))) {
-      const at = this.#activePlace(stay, one.key);
-      if (at === undefined) continue;
-      const exists = isRunning ? statIfReadable(at) : files.get(at)?.content;
-      (exists ? present : gone).push([one, at]);
-    }
-    if (!isRunning) return [...gone.reverse(), ...present];
-    // The new name of a large file or a database is postponed, and would follow the deletion.
-    for (const key of this.#changes.newNamesOf(gone.map(([, at]) => at))) {
-      const at = this.#activePlace(stay, key);
-      const sinceMs = systemClock.monotonicMs();
-      if (at && this.#queue.postponed.delete(key)) present.push([unawaited(key, sinceMs), at]);
-    }
-    return [...present, ...gone.reverse()];
-  }
-
-  async #runPostponed(stay: Stay, pause: Pause): Promise<void> {
-    const publisher = this.#publisher(stay);
-    for (const [key, postponed] of [...this.#queue.postponed]) {
-      const { reason, sinceMs, dueMs } = postponed;
-      if (dueMs > systemClock.monotonicMs() && (!stay.isForced || reason === "recheck")) continue;
-      await pause();
-      if (!this.#queue.postponed.delete(key)) continue;
-      const at = this.#activePlace(stay, key);
-      if (at === undefined) continue;
-      const one = unawaited(key, sinceMs);
-      this.#background = reason === "recheck" ? undefined : one;
-      // A file that is closed during its transfer is urgent from then on.
-      if (reason === "open" && !this.#reconciler.isRecorded(at, statIfReadable(at)))
-        this.#queue.postpone(key, reason, systemClock.monotonicMs(), FILE_LIMITS.deferMs);
-      try {
-        await this.#reconcile(stay, at, one, { publisher, pause });
-        await publisher.flush();
-      } finally {
-        this.#background = undefined;
+  #schedulePass(state: State): void {
+    if (this.#isPassScheduled) return;
+    this.#isPassScheduled = true;
+    const pass = (): Promise<void> => {
+      if (systemClock.monotonicMs() >= this.#scanMs) {
+        this.#scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
+        this.#changes.reportAll();
       }
-    }
-  }
-
-  #activePlace(stay: Stay, key: string): Place | undefined {
-    const at = this.#changes.placeOf(key);
-    const isActive = at && (stay.only ?? stay.knownRoots).includes(at.root);
-    return isActive && at.listed.defect === undefined ? at : undefined;
-  }
-
-  #reconcile(
-    stay: Stay,
-    at: Place,
-    one: Urgent,
-    using: { readonly publisher: Publisher; readonly pause: Pause },
-  ): Promise<void> {
-    const { phase, isForced } = stay;
-    const onResult = (result: Result): void => {
-      if (this.#stay === stay) this.#onResult(stay, at, one, result);
+      return this.#follow(state, false);
     };
-    return this.#reconciler.reconcile(at, { ...using, phase, isForced, onResult });
-  }
-
-  #onResult({ phase }: Stay, at: Place, one: Urgent, result: Result): void {
-    const { key } = one;
-    const nowMs = systemClock.monotonicMs();
-    const { racyMs, deferMs } = FILE_LIMITS;
-    this.#faults.delete(key);
-    this.#refused.delete(key);
-    if (typeof result === "object") {
-      const { kind, error } = result;
-      this.#faults.set(key, { kind, path: nameOf(at), cause: error.message });
-      // The log may still admit a small commit, whose row would then lack its file.
-      if (phase !== "running" || one.sequence === Infinity || !isDiskRefusal(error)) return;
-      this.#refused.add(key);
-      this.#queue.failWaiters(error);
-    } else if (result === "recheck") this.#queue.postpone(key, result, nowMs, racyMs);
-    else if (result === "later") this.#queue.postpone(key, "change", nowMs, racyMs);
-    else if (result === "done") {
-      // A directory that this member has created needs a watch.
-      if (phase === "idle") this.#changes.watchIfNew(at);
-    } else if (one.attempts < ATTEMPTS_MAX) this.#changes.enqueue(key, one);
-    else if (phase === "running" || phase === "idle")
-      this.#queue.postpone(key, "open", nowMs, deferMs);
-    else
-      this.#faults.set(key, { kind: "unwritable", path: nameOf(at), cause: "it keeps changing" });
-  }
-
-  async #pause({ controller }: Stay): Promise<void> {
-    await nextTurn();
-    controller.signal.throwIfAborted();
-  }
-
-  #publisher({ source, term, controller: { signal } }: Stay): Publisher {
-    return new Publisher({
-      ...{ host: this.#host, replica: this.#replica, source, term, signal },
-      isAwaited: () => this.#queue.isAwaited,
-      onFailure: (error) => this.#queue.failWaiters(notLogged(messageOf(error))),
-    });
+    this.#exclusive(state, pass)
+      .catch((error: unknown) => {
+        if (state.stay.signal.aborted) return;
+        const text = `[files] A comparison failed: ${messageOf(error)}`;
+        this.#deps.host.log("error", "files_failed", text);
+      })
+      .finally(() => {
+        this.#isPassScheduled = false;
+      });
   }
 }
 
-const stateOf = ({ name }: Root): string => `root ${name}`;
-
-/** A postponed path. It is postponed again if it changes meanwhile. */
-function unawaited(key: string, sinceMs: number): Urgent {
-  return { key, sinceMs, sequence: Infinity, attempts: ATTEMPTS_MAX, isDeep: false };
+function sendingOf(stay: Stay): Sending {
+  return { ...stay, isAwaited: () => false, onFailure: () => {} };
 }
 
-function notLogged(cause: string): ReplicationError {
-  const message = `nothing was written, because a changed file must be replicated first, and could not be: ${cause}`;
-  return new ReplicationError("NO_LEADER", message);
-}
-
-function sharedError({ name, absolute }: Root): ReplicationError {
-  return new ReplicationError(
-    "INVALID",
-    `NORNICDB_FILES lists ${name}, but another member uses the same ${absolute}`,
-    {
-      field: "NORNICDB_FILES",
-      hint: "give each member its own directory, or list a shared one in NORNICDB_LOCAL_FILES instead",
-    },
-  );
-}
-
-function faultOf(root: Root): Fault | undefined {
-  const { defect, name } = root;
-  if (defect === undefined) return undefined;
-  const cause =
-    defect === "shared"
-      ? "another member uses the same directory: give each member its own"
-      : "its directory has disappeared or was replaced while the application ran: restart the application, which restores it";
+function sharedFault({ name }: Root): Fault {
+  const cause = "another member uses the same directory: give each member its own";
   return { kind: "skipped", path: name, cause };
 }

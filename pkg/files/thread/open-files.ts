@@ -1,35 +1,45 @@
 import { constants, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { FINISHED_FLAGS } from "../../runtime/node/finished-streams.js";
 
-const WRITE_FLAGS = constants.O_WRONLY | constants.O_RDWR;
+const { O_WRONLY, O_RDWR, O_APPEND } = constants;
+
+/** A descriptor with which the application can write a file. */
+export interface OpenFile {
+  /** Its link in `/proc`. */
+  readonly link: string;
+  /** No descriptor can also read, as a database's must. */
+  readonly isWriteOnly: boolean;
+  /** Every descriptor can only append. */
+  readonly appends: boolean;
+  readonly position: number;
+}
 
 /**
  * Finds the files that the application has open for writing. Node.js reports no close. Where `/proc`
- * does not show a descriptor, the file counts as closed, so a commit waits for it.
+ * does not show a descriptor, the file counts as closed, so a cut waits for it.
  */
 export class OpenFiles {
-  pids: readonly number[] = [];
+  readonly #pids: () => readonly number[];
   /** For each file, the links in `/proc` under which it was last found. */
   #links = new Map<string, string[]>();
   #isCurrent = false;
+
+  constructor(pids: () => readonly number[]) {
+    this.#pids = pids;
+  }
 
   /** Call before a series of checks, which share one scan of the descriptors. */
   expire(): void {
     this.#isCurrent = false;
   }
 
-  isOpen(file: string): boolean {
-    // A log stays open, and must not cost each commit a scan.
-    if (this.#flagsOf(file).some(isAppending)) return true;
-    if (!this.#isCurrent) this.#scan();
-    const all = this.#flagsOf(file);
-    return all.some(isAppending) || (all.some(isWriting) && !all.some(isFinished));
-  }
-
-  #scan(): void {
+  find(file: string): OpenFile | undefined {
+    const known = this.#describe(file);
+    // A log stays open, and must not cost each cut a scan.
+    if (known?.appends || this.#isCurrent) return known;
     this.#isCurrent = true;
     this.#links = new Map();
-    for (const directory of this.pids.map((pid) => `/proc/${pid}/fd`)) {
+    for (const directory of this.#pids().map((pid) => `/proc/${pid}/fd`)) {
       for (const name of orUndefined(() => readdirSync(directory)) ?? []) {
         const link = `${directory}/${name}`;
         const target = orUndefined(() => readlinkSync(link));
@@ -37,22 +47,34 @@ export class OpenFiles {
           this.#links.set(target, [...(this.#links.get(target) ?? []), link]);
       }
     }
+    return this.#describe(file);
   }
 
-  #flagsOf(file: string): number[] {
-    return (this.#links.get(file) ?? []).flatMap((link) => {
+  /** The files that a process can change through memory, which need not change their times. */
+  mapped(): Set<string> {
+    const maps = this.#pids().map((pid) =>
+      orUndefined(() => readFileSync(`/proc/${pid}/maps`, "utf8")),
+    );
+    return new Set(maps.join("\n").match(/(?<=^\S+ .w.s [^/\n]*)\/.*/gm));
+  }
+
+  #describe(file: string): OpenFile | undefined {
+    const all = (this.#links.get(file) ?? []).flatMap((link) => {
       if (orUndefined(() => readlinkSync(link)) !== file) return [];
       const info = orUndefined(() => readFileSync(link.replace("/fd/", "/fdinfo/"), "latin1"));
-      return Number.parseInt(/^flags:\s*(\d+)/m.exec(info ?? "")?.[1] ?? "0", 8);
+      const [, position, flags = "0"] = /^pos:\s*(\d+)\nflags:\s*(\d+)/.exec(info ?? "") ?? [];
+      const relevant = Number.parseInt(flags, 8) & (O_WRONLY | O_RDWR | O_APPEND);
+      return { link, position: Number(position), flags: relevant };
     });
+    const writing = all.filter(({ flags }) => flags & (O_WRONLY | O_RDWR));
+    const appends = writing.every(({ flags }) => flags & O_APPEND);
+    const [first] = writing;
+    if (!first || (!appends && all.some(({ flags }) => flags === FINISHED_FLAGS))) return undefined;
+    const isWriteOnly = writing.every(({ flags }) => flags & O_WRONLY);
+    const position = Math.min(...writing.map((one) => one.position));
+    return { link: first.link, isWriteOnly, appends, position };
   }
 }
-
-const isWriting = (flags: number): boolean => (flags & WRITE_FLAGS) !== 0;
-const isAppending = (flags: number): boolean =>
-  isWriting(flags) && (flags & constants.O_APPEND) !== 0;
-const isFinished = (flags: number): boolean =>
-  (flags & (WRITE_FLAGS | constants.O_APPEND)) === FINISHED_FLAGS;
 
 function orUndefined<T>(read: () => T): T | undefined {
   try {

@@ -29,6 +29,10 @@ export class PowerLoss {
     this.#doubtedSinceMs = (last.stoppedMs ?? 0) - WRITEBACK_MS;
   }
 
+  get isSameBoot(): boolean {
+    return this.#isSettled || this.#comparedIn === this.#bootId;
+  }
+
   trustsChange(ctimeMs: number): boolean {
     return ctimeMs > this.#trustedSinceMs;
   }

@@ -1,102 +1,107 @@
-import { rmSync, type Stats } from "node:fs";
 import path from "node:path";
+import { messageOf } from "../../base/message-of.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { nextTurn as pause } from "../../runtime/node/time.js";
-import type { FilePath } from "../../sqlite/format/files.js";
-import { databaseOf, readContent, statOf } from "../disk/read-disk.js";
-import { filesIn, type SetAside, type SetAsideFile } from "../disk/set-aside.js";
-import type { Outcome, Publisher } from "./publisher.js";
-import { nameOf, type Place, type Reconciler } from "./reconciler.js";
-import type { ReplicaAccess } from "./replica-access.js";
+import { nextTurn } from "../../runtime/node/time.js";
+import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.js";
+import { FileImage } from "../disk/file-image.js";
+import { statOf } from "../disk/read-disk.js";
+import { filesIn } from "../disk/set-aside.js";
+import { belongsToDatabase, isApplied, isJournal } from "../disk/side-files.js";
+import { randomName } from "../random-name.js";
+import { Cutter } from "./cutter.js";
+import type { MemberDeps } from "./deps.js";
+import type { Place } from "./directories.js";
+import { chunkSource } from "./reconciler.js";
+import { Superseded } from "./replica-access.js";
 
-export interface PublishDeps {
-  readonly replica: ReplicaAccess;
-  readonly reconciler: Reconciler;
-  readonly setAside: SetAside;
-  readonly publisher: Publisher;
-  placeOf(at: FilePath): Place | undefined;
+function refuse(code: "NOT_FOUND" | "CONFLICT", cause: string, hint: string): never {
+  throw new ReplicationError(code, `nothing was published: ${cause}`, { hint });
 }
 
 /**
- * Makes files of a set the log's versions, which every member then writes. A replaced version is set
- * aside. After an error, a repetition publishes the rest.
+ * Makes files of a set the log's versions, which every member then writes. A replaced version is set aside.
  * @param names - the files and directories to publish; all of the set if empty
  * @returns the published paths
  */
 export async function publishSet(
-  deps: PublishDeps,
+  deps: MemberDeps,
   set: string,
   names: readonly string[],
 ): Promise<string[]> {
-  const { setAside, publisher } = deps;
   const chosen = choose(deps, set, names);
-  const published: string[] = [];
-  const failures: string[] = [];
-  for (const at of chosen) {
-    await publishFile(deps, at, (outcome) => {
-      if (outcome === 0) failures.push(`${nameOf(at)} has changed meanwhile`);
-      else if (outcome instanceof Error) failures.push(`${nameOf(at)}: ${outcome.message}`);
-      else published.push(nameOf(at));
-    });
+  const places = new Map(chosen.map(({ to }) => [to.file, to]));
+  // The journal that the log has belongs to the database that is replaced.
+  for (const { to } of chosen.filter((one) => belongsToDatabase(one.to.file))) {
+    const key = to.path === "" ? { root: `${to.root}-journal` } : { path: `${to.path}-journal` };
+    places.set(`${to.file}-journal`, { ...to, ...key, file: `${to.file}-journal` });
   }
-  await publisher.flush();
-  const done = new Set(published);
-  for (const at of chosen) if (done.has(nameOf(at))) setAside.markPublished(set, at);
-  if (failures.length === 0) return published;
-  const message = `${published.length} of ${chosen.length} files were published; ${failures[0]}`;
-  throw new ReplicationError("CONFLICT", message, { hint: "repeat the command for the others" });
+  await deps.replica.inSnapshot(async () => {
+    for (const at of places.values()) await keepLogged(deps, at);
+  });
+  const cutter = new Cutter(deps, {
+    source: randomName(),
+    term: undefined,
+    signal: new AbortController().signal,
+    isAwaited: () => false,
+    onFailure(error) {
+      throw error;
+    },
+  });
+  const taken = cutter.take({
+    pending: places.keys(),
+    placeAt: (file) => places.get(file),
+    changes: async () => new Set(),
+    waitedMs: () => undefined,
+    accepts({ readings }) {
+      const left = [...readings.values()].find(({ kind }) => kind !== "read");
+      const cause = messageOf(left?.error ?? "it is being written, or has a hot journal");
+      return !left || refuse("CONFLICT", `${nameOf(left.at)}: ${cause}`, "name the other paths");
+    },
+  });
+  await taken.catch((error: unknown) => {
+    if (!(error instanceof Superseded)) throw error;
+    throw new ReplicationError("CONFLICT", "a file has changed in the log meanwhile", {
+      hint: "repeat the command",
+    });
+  });
+  for (const { from } of chosen) deps.setAside.markPublished(set, from);
+  return chosen.map(({ to }) => nameOf(to));
 }
 
+/** Each with the key that this member's list gives it. */
 function choose(
-  { setAside, placeOf }: PublishDeps,
+  { setAside, directories }: MemberDeps,
   set: string,
   names: readonly string[],
-): SetAsideFile[] {
-  const refuse = (code: "NOT_FOUND" | "CONFLICT", cause: string, hint: string): never => {
-    throw new ReplicationError(code, `nothing was published: ${cause}`, { hint });
-  };
+): { readonly from: FilePath & { readonly file: string }; readonly to: Place }[] {
   const list = "nornicctl files list --set-aside, on the member that has it";
+  const directory = path.join(setAside.directory, set);
   if (!setAside.sets().includes(set)) refuse("NOT_FOUND", `this member has no set ${set}`, list);
-  const all = filesIn(path.join(setAside.directory, set)).filter(({ file }) => !databaseOf(file));
-  const covers = (name: string, at: FilePath): boolean =>
-    `${nameOf(at)}/`.startsWith(name.replace(/\/?$/, "/"));
+  const all = filesIn(directory).filter(({ file }) => !isApplied(file) && !isJournal(file));
+  const covers = (name: string, at: FilePath): boolean => pathBelow(name, nameOf(at)) !== undefined;
   const unknown = names.find((name) => !all.some((at) => covers(name, at)));
   if (unknown !== undefined) refuse("NOT_FOUND", `the set ${set} has no ${unknown}`, list);
   const chosen = all.filter((at) => names.length === 0 || names.some((name) => covers(name, at)));
-  const unlisted = chosen.find((at) => placeOf(at) === undefined);
-  if (unlisted !== undefined)
-    refuse(
-      "CONFLICT",
-      `this member does not replicate ${nameOf(unlisted)}`,
-      "add it to NORNICDB_FILES, or name the paths to publish",
-    );
-  return chosen;
+  return chosen.map((from) => {
+    const at = directories.placeOf(from, directories.roots);
+    const hint = "add it to NORNICDB_FILES, or name the paths to publish";
+    if (!at) refuse("CONFLICT", `this member does not replicate ${nameOf(from)}`, hint);
+    return { from, to: { ...at, file: from.file } };
+  });
 }
 
-async function publishFile(
-  { replica, reconciler, setAside, publisher }: PublishDeps,
-  { root, path: relative, file }: SetAsideFile,
-  onDone: (outcome: Outcome) => void,
-): Promise<void> {
-  const at = { root, path: relative };
-  const copy = reconciler.newCopy();
-  try {
-    const options = { copy, known: [], pause };
-    const { content, bytesIn } = await readContent(file, statOf(file) as Stats, options);
-    const files = await replica.get();
-    const logged = files.get(at);
-    reconciler.checkLimits(content.size, logged?.content, files, publisher);
-    if (logged?.content?.kind === "directory")
-      throw new ReplicationError("CONFLICT", `${nameOf(at)} is now a directory, and stays one`);
-    if (logged?.content !== undefined && logged.content.data !== content.data)
-      await setAside.keep(at, logged.content, reconciler.chunkSource(pause));
-    const onProgress = (doneBytes: number): void => {
-      reconciler.transfer = { path: nameOf(at), doneBytes, totalBytes: content.size };
-    };
-    const change = { ...at, base: logged?.index ?? 0, content };
-    await publisher.add(change, { file: bytesIn, pause, onProgress }, onDone);
-  } finally {
-    reconciler.transfer = null;
-    rmSync(copy, { force: true });
-  }
+async function keepLogged(deps: MemberDeps, at: Place): Promise<void> {
+  const content = deps.replica.files.get(at)?.content;
+  if (content?.kind === "directory")
+    refuse("CONFLICT", `${nameOf(at)} is now a directory, and stays one`, "name the other paths");
+  if (content === undefined) return;
+  const isEqual = (image: FileImage): Promise<boolean> =>
+    image.size === content.size ? image.beginsWith(content, nextTurn) : Promise.resolve(false);
+  if (
+    content.kind !== "link" &&
+    statOf(at.file)?.isFile() &&
+    (await FileImage.use(at.file, isEqual))
+  )
+    return;
+  await deps.setAside.keep(at, content, chunkSource(deps, at, content, nextTurn));
 }

@@ -1,107 +1,103 @@
-import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { isDiskRefusal, lowDiskReason } from "../../replication/core/disk-conditions.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { delay } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/time.js";
-import {
-  chunksOf,
-  FILE_CHUNK_BYTES,
-  type FileChange,
-  type FilesEntry,
-} from "../../sqlite/format/files.js";
-import { ChangedMeanwhile, hashOf, type Pause, readChunk } from "../disk/read-disk.js";
+import { freeBytes } from "../../runtime/node/volume.js";
+import type { FileChange, FilesEntry } from "../../sqlite/format/files.js";
 import { FILE_LIMITS } from "../limits.js";
-import type { FilesHost } from "../protocol.js";
-import type { ReplicaAccess } from "./replica-access.js";
+import type { MemberDeps, Stay } from "./deps.js";
 
-export interface PublisherDeps {
-  readonly host: Pick<FilesHost, "send">;
-  readonly replica: ReplicaAccess;
-  readonly source: string;
-  readonly term: number | undefined;
-  /** Ends the retries. */
-  readonly signal: AbortSignal;
+export interface Sending extends Stay {
   isAwaited(): boolean;
   /** An attempt has failed. It is repeated unless this throws. */
   onFailure(error: unknown): void;
 }
 
-/** The index at which a change has taken effect; 0 if its base is outdated; or why the log has no space. */
-export type Outcome = number | Error;
-
-/** Packs changes, and the chunks that the log lacks, into entries. */
+/** Packs chunks and changes into entries. Each method throws if the leader's disk is too full for one. */
 export class Publisher {
-  readonly #deps: PublisherDeps;
+  readonly #deps: Pick<MemberDeps, "host">;
+  readonly #sending: Sending;
+  readonly #cutNumber: number | undefined;
+  #part = 0;
   #chunks = new Map<string, Buffer>();
-  #changes: { readonly change: FileChange; onDone(outcome: Outcome): void }[] = [];
+  #changes: FileChange[] = [];
+  #ranges: Buffer[] = [];
   #bytes = 0;
 
-  constructor(deps: PublisherDeps) {
+  /** @param cutNumber - makes the changes take effect together, with `finish` */
+  constructor(deps: Pick<MemberDeps, "host">, sending: Sending, cutNumber?: number) {
     this.#deps = deps;
+    this.#sending = sending;
+    this.#cutNumber = cutNumber;
   }
 
-  get source(): string {
-    return this.#deps.source;
+  async addChunk(hash: string, bytes: Buffer): Promise<void> {
+    if (this.#chunks.has(hash)) return;
+    await this.#makeRoom();
+    this.#chunks.set(hash, bytes);
+    this.#bytes += bytes.length;
   }
 
-  /** What the totals of the log do not include yet. */
-  get queued(): readonly FileChange[] {
-    return this.#changes.map(({ change }) => change);
+  /** @param ranges - the bytes of its patch */
+  async add(change: FileChange, ranges: readonly Buffer[] = []): Promise<void> {
+    await this.#makeRoom();
+    this.#changes.push(change);
+    for (const bytes of ranges) this.#ranges.push(bytes);
+    this.#bytes += ranges.reduce((sum, { length }) => sum + length, change.path.length);
+    this.#bytes += change.content?.data.length ?? 0;
   }
 
-  /**
-   * `onDone` is called once the change has been sent, which may need a `flush`.
-   * @throws ChangedMeanwhile if the file no longer has the change's content
-   */
-  async add(
-    change: FileChange,
-    bytes: { readonly file: string; readonly pause: Pause; onProgress(doneBytes: number): void },
-    onDone: (outcome: Outcome) => void,
-  ): Promise<void> {
-    for (const [number, hash] of chunksOf(change.content).entries()) {
-      if (this.#chunks.has(hash) || (await this.#deps.replica.get()).hasChunk(hash)) continue;
-      const chunk = readChunk(bytes.file, change.content?.size ?? 0, number);
-      if (hashOf(chunk) !== hash) throw new ChangedMeanwhile();
-      this.#chunks.set(hash, chunk);
-      this.#bytes += chunk.length;
-      if (this.#bytes < FILE_LIMITS.entryBytesMax) continue;
-      const refusal = await this.flush();
-      if (refusal !== undefined) return onDone(refusal);
-      bytes.onProgress(number * FILE_CHUNK_BYTES + chunk.length);
-      await bytes.pause();
-    }
-    this.#changes.push({ change, onDone });
-    this.#bytes += change.path.length + (change.content?.data.length ?? 0);
-    if (this.#changes.length >= FILE_LIMITS.entryChangesMax) await this.flush();
+  /** Sends the rest. @param extra - needs an entry even if there is none */
+  async finish(extra?: Pick<FilesEntry, "seeded" | "sweeps">): Promise<void> {
+    if (this.#chunks.size + this.#changes.length + this.#part > 0 || extra !== undefined)
+      await this.#flush(true, extra);
   }
 
-  /** @returns the error if the leader's disk is too full for the entry */
-  async flush(extra?: Pick<FilesEntry, "seeded" | "sweeps">): Promise<Error | undefined> {
-    const [chunks, changes] = [this.#chunks, this.#changes];
-    if (chunks.size + changes.length === 0 && extra === undefined) return undefined;
-    [this.#chunks, this.#changes, this.#bytes] = [new Map(), [], 0];
-    const entry: FilesEntry = {
-      source: this.#deps.source,
-      chunks: [...chunks].map(([hash, { length }]) => [hash, length]),
-      changes: changes.map(({ change }) => change),
-      ...extra,
-    };
-    const result = await this.#send(entry, Buffer.concat([...chunks.values()]));
-    for (const [at, { onDone }] of changes.entries())
-      onDone(Array.isArray(result) ? (result[at] ?? 0) : result);
-    return Array.isArray(result) ? undefined : result;
+  async #makeRoom(): Promise<void> {
+    const { entryBytesMax, entryChangesMax } = FILE_LIMITS;
+    if (this.#bytes >= entryBytesMax || this.#changes.length >= entryChangesMax)
+      await this.#flush(false);
   }
 
   /** The same entry is repeated until its outcome is known, so that no older one can follow a newer. */
-  async #send(entry: FilesEntry, bytes: Buffer): Promise<number[] | Error> {
-    const { host, term, signal, isAwaited, onFailure } = this.#deps;
+  async #flush(isLast: boolean, extra?: Pick<FilesEntry, "seeded" | "sweeps">): Promise<void> {
+    const { source, term, signal, isAwaited, onFailure } = this.#sending;
+    const [number, part, changes] = [this.#cutNumber, this.#part, this.#changes];
+    const isPart = number !== undefined && (changes.length > 0 || (isLast && part > 0));
+    const entry: FilesEntry = {
+      source,
+      chunks: [...this.#chunks].map(([hash, { length }]) => [hash, length]),
+      changes,
+      ...extra,
+      ...(isPart && { cut: { number, part, isLast } }),
+    };
+    const bytes = Buffer.concat([...this.#chunks.values(), ...this.#ranges]);
+    [this.#chunks, this.#changes, this.#ranges, this.#bytes] = [new Map(), [], [], 0];
+    this.#part += Number(isPart);
     for (;;) {
       signal.throwIfAborted();
       try {
-        return await host.send(entry, bytes, { term, isAwaited: isAwaited() });
+        return await this.#deps.host.send(entry, bytes, { term, isAwaited: isAwaited() });
       } catch (error) {
-        if (isDiskRefusal(error)) return error as Error;
+        if (isDiskRefusal(error)) throw error;
         onFailure(error);
       }
       await delay(systemTimers, FILE_LIMITS.retryMs, signal);
     }
   }
+}
+
+/**
+ * Refuses a file before its chunks have filled the disk.
+ * @throws ReplicationError `OVERLOADED` if the disk is full; Error if only this file is too large
+ */
+export function checkSpace(
+  { directory, reserveBytes }: Pick<MemberDeps, "directory" | "reserveBytes">,
+  bytes: number,
+): void {
+  const { spaceFactor, fullDiskBytes } = FILE_LIMITS;
+  const spareBytes = bytes > 0 ? freeBytes(directory) - reserveBytes : 0;
+  if (spaceFactor * bytes <= spareBytes) return;
+  if (spareBytes < fullDiskBytes) throw new ReplicationError("OVERLOADED", lowDiskReason(true));
+  throw new Error(`the data directory needs free space of ${spaceFactor} times its size`);
 }

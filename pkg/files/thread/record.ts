@@ -1,16 +1,30 @@
 /** What this member last wrote or published, by which it tells a local change from an old version. */
 
 import { rmSync } from "node:fs";
+import { systemClock } from "../../runtime/node/time.js";
 import { sqliteCodeOf } from "../../sqlite/errors.js";
 import { type Connection, connect, type Statement } from "../../sqlite/file/connection.js";
 import type { FileContent, FilePath } from "../../sqlite/format/files.js";
+import type { Stamp } from "../disk/read-disk.js";
+import { FILE_LIMITS } from "../limits.js";
 
 export interface RecordedFile {
   readonly index: number;
   readonly source: string;
   readonly content?: FileContent | undefined;
-  /** Empty if the file must be read again. */
+  /** See `stampToRecord`. */
   readonly stamp: string;
+}
+
+/** A stamp that does not stand for the content yet matches no file, but still has the inode. */
+export function stampToRecord({ text, changedMs }: Stamp, readMs = systemClock.wallMs()): string {
+  return Math.abs(readMs - changedMs) < FILE_LIMITS.racyMs ? doubted(text) : text;
+}
+
+export const doubted = (stamp: string): string => stamp.replace(/^\d+/, "?");
+
+export function inodeOf(recorded: RecordedFile | undefined): number | undefined {
+  return Number(/^[\d?]+ (\d+)/.exec(recorded?.stamp ?? "")?.[1]) || undefined;
 }
 
 const SCHEMA = `PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
@@ -21,6 +35,8 @@ const STATEMENTS = {
   get: "SELECT json FROM files WHERE root = ? AND path = ?",
   all: "SELECT path FROM files WHERE root = ?",
   below: "SELECT path FROM files WHERE root = ? AND path > ? AND path < ?",
+  roots: "SELECT DISTINCT root FROM files",
+  lastIndex: "SELECT coalesce(max(json ->> 'index'), 0) FROM files",
   set: "REPLACE INTO files VALUES (?, ?, ?)",
   forget: "DELETE FROM files WHERE root = ? AND path = ?",
   getState: "SELECT value FROM state WHERE name = ?",
@@ -57,6 +73,33 @@ export class FileRecord {
     else this.#statements.set.run(root, path, JSON.stringify(file));
   }
 
+  /** The highest index of any version. */
+  lastIndex(): number {
+    return this.#statements.lastIndex.get() as number;
+  }
+
+  /** Keeps what is known of a file when the list changes. */
+  moveRoots(listed: ReadonlySet<string>, placeOf: (at: FilePath) => FilePath | undefined): void {
+    const roots = (this.#statements.roots.all() as string[]).filter((root) => !listed.has(root));
+    this.atOnce(() => {
+      for (const at of roots.flatMap((root) => this.#placesOf(root))) {
+        const [to, file] = [placeOf(at), this.get(at)];
+        if (to === undefined || to.root === at.root || file === undefined) continue;
+        this.set(at, undefined);
+        if (file.index > (this.get(to)?.index ?? 0)) this.set(to, file);
+      }
+    });
+  }
+
+  /** A full disk only costs the record, and the next scan then compares the content. */
+  atOnce(work: () => void): void {
+    try {
+      this.#connection.transaction(work)();
+    } catch (error) {
+      if (!/^SQLITE_(FULL|IOERR)/.test(sqliteCodeOf(error) ?? "")) throw error;
+    }
+  }
+
   state(name: string): string | undefined {
     return this.#statements.getState.get(name) as string | undefined;
   }
@@ -67,6 +110,10 @@ export class FileRecord {
 
   close(): void {
     this.#connection.close();
+  }
+
+  #placesOf(root: string): FilePath[] {
+    return this.pathsBelow({ root, path: "" }).map((path) => ({ root, path }));
   }
 }
 

@@ -1,29 +1,64 @@
 import { type Connection, connect } from "../../sqlite/file/connection.js";
 import { LoggedFiles } from "../../sqlite/file/file-tables.js";
+import { readMetadata } from "../../sqlite/file/metadata.js";
+import { CUTS_LEVEL } from "../../sqlite/format/files.js";
 import type { FilesHost } from "../protocol.js";
+
+/** The replica or the log's version has changed under an operation, which begins again. */
+export class Superseded extends Error {}
 
 /** This thread's connection to the replica, which a snapshot or an import can replace. */
 export class ReplicaAccess {
   readonly #file: string;
   readonly #host: Pick<FilesHost, "whenReadable">;
   #open: { readonly connection: Connection; readonly files: LoggedFiles } | undefined;
+  #hasCuts = false;
 
   constructor(file: string, host: Pick<FilesHost, "whenReadable">) {
     this.#file = file;
     this.#host = host;
   }
 
-  /** The result is valid until the next turn of the event loop. */
-  async get(): Promise<LoggedFiles> {
+  /** Begins an operation. */
+  async open(): Promise<LoggedFiles> {
     if (this.#open === undefined) await this.#host.whenReadable();
-    if (this.#open !== undefined) return this.#open.files;
+    if (this.#open !== undefined) return this.files;
     const connection = connect(this.#file, "read");
     this.#open = { connection, files: new LoggedFiles(connection) };
-    return this.#open.files;
+    return this.files;
+  }
+
+  /** Valid until the next turn of the event loop. @throws Superseded */
+  get files(): LoggedFiles {
+    return this.#current().files;
+  }
+
+  /** Whether the cluster is at format level 14. */
+  get hasCuts(): boolean {
+    this.#hasCuts ||= readMetadata(this.#current().connection).level >= CUTS_LEVEL;
+    return this.#hasCuts;
+  }
+
+  /** Every read of `work` sees the same cut. */
+  async inSnapshot<T>(work: () => Promise<T>): Promise<T> {
+    await this.open();
+    const { connection } = this.#current();
+    connection.exec("BEGIN");
+    try {
+      return await work();
+    } finally {
+      if (connection.open) connection.exec("COMMIT");
+    }
   }
 
   close(): void {
     this.#open?.connection.close();
     this.#open = undefined;
+    this.#hasCuts = false;
+  }
+
+  #current(): { readonly connection: Connection; readonly files: LoggedFiles } {
+    if (this.#open === undefined) throw new Superseded("the replica is being replaced");
+    return this.#open;
   }
 }

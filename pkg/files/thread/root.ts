@@ -1,4 +1,4 @@
-import { closeSync, openSync, type Stats } from "node:fs";
+import { closeSync, fstatSync, openSync, readlinkSync, type Stats } from "node:fs";
 import path from "node:path";
 import type { FileLock } from "../../runtime/index.js";
 import { takeKernelLock } from "../../runtime/node/kernel-lock.js";
@@ -7,17 +7,25 @@ import { type ListedPath, OWN_PREFIX } from "../listed-paths.js";
 
 export const ABSENT = "absent";
 
+/**
+ * - `changed`: the path has appeared, has gone, or has other attributes.
+ * - `removed`: its directory was removed, and may have been created again.
+ * - `lost`: its directory is elsewhere, as after an unmount, or a link has taken its place.
+ */
+export type RootChange = "changed" | "removed" | "lost";
+
 /** A listed path on this member's disk. Its lock file excludes other members, and identifies it. */
 export class Root implements ListedPath {
   readonly name: string;
   readonly absolute: string;
-  /** Why nothing is published or written here. */
-  defect: "shared" | "replaced" | undefined;
+  /** Another member has the lock, so nothing is published or written here. */
+  isShared = false;
   /** The directory is the recorded one, and no other member has led since it was last compared. */
   isTrusted = false;
   /** Of the listed directory, or the one that has the listed file. Open, so that its inode is not reused. */
-  #directory: { readonly path: string; readonly inode: number; readonly fd: number } | undefined;
+  #directory: { readonly path: string; readonly stats: Stats; readonly fd: number } | undefined;
   #lock: { readonly file: string; readonly held: FileLock | undefined } | undefined;
+  #seen = "";
 
   constructor({ name, absolute }: ListedPath) {
     this.name = name;
@@ -28,32 +36,26 @@ export class Root implements ListedPath {
   get identity(): string {
     if (this.#directory === undefined) return ABSENT;
     const lock = this.#lock && statOf(this.#lock.file);
-    return [this.#directory.inode, lock?.ino, lock?.mtimeMs].join(" ");
+    return [this.#directory.stats.ino, lock?.ino, lock?.mtimeMs].join(" ");
   }
 
-  /** False if the directory has disappeared, or is another one. */
-  get isInPlace(): boolean {
-    const directory = this.#directory;
-    return directory === undefined || statOf(directory.path)?.ino === directory.inode;
+  /** No watch covers a listed path itself, because its parent may not exist. Locks it once it does. */
+  poll(): RootChange | undefined {
+    const stats = statOf(this.absolute);
+    const seen = stats?.isFile() ? "file" : `${stats?.ino} ${stats?.mode}`;
+    const hasChanged = seen !== this.#seen;
+    this.#seen = seen;
+    const change = this.#replacement(stats) ?? (hasChanged ? "changed" : undefined);
+    if (change !== undefined && change !== "changed") this.detach();
+    if (this.#directory === undefined && stats !== undefined) this.#attach(stats);
+    return hasChanged && stats?.isSymbolicLink() ? "lost" : change;
   }
 
-  /** Locks the path once it exists. @returns whether its identity has changed */
-  attach(stats: Stats | undefined = statOf(this.absolute)): boolean {
-    const hasLock = this.#lock?.held === undefined || statOf(this.#lock.file) !== undefined;
-    if (stats === undefined || (this.#directory !== undefined && hasLock)) return false;
-    this.detach();
-    const isDirectory = stats.isDirectory();
-    const directory = isDirectory ? this.absolute : path.dirname(this.absolute);
-    const suffix = isDirectory ? "" : `-${path.basename(this.absolute)}`;
-    const file = path.join(directory, `${OWN_PREFIX}lock${suffix}`);
-    try {
-      const inode = statOf(directory)?.ino ?? 0;
-      this.#directory = { path: directory, inode, fd: openSync(directory, "r") };
-      this.#lock = { file, held: takeKernelLock(file) };
-      if (this.#lock.held === undefined) this.defect = "shared";
-    } catch {
-      // The first read or write of a file there reports the cause.
-    }
+  /** The application may have emptied the directory. @returns whether the identity has changed */
+  renewLock(): boolean {
+    const lock = this.#lock;
+    if (lock === undefined || (lock.held && statOf(lock.file))) return false;
+    this.#takeLock(lock.file);
     return true;
   }
 
@@ -62,6 +64,42 @@ export class Root implements ListedPath {
     if (this.#directory !== undefined) closeSync(this.#directory.fd);
     this.#lock = undefined;
     this.#directory = undefined;
-    this.defect = undefined;
+    this.isShared = false;
   }
+
+  #replacement(stats: Stats | undefined): RootChange | undefined {
+    if (this.#directory === undefined) return undefined;
+    const { path: directory, stats: held, fd } = this.#directory;
+    const isListed = directory === this.absolute;
+    const now = isListed ? stats : statOf(directory);
+    if (now?.ino === held.ino && now.dev === held.dev)
+      return !isListed && stats?.isDirectory() ? "removed" : undefined;
+    return isRemoved(fd) && (now ?? held).dev === held.dev ? "removed" : "lost";
+  }
+
+  #attach(stats: Stats): void {
+    const isDirectory = stats.isDirectory();
+    const directory = isDirectory ? this.absolute : path.dirname(this.absolute);
+    const suffix = isDirectory ? "" : `-${path.basename(this.absolute)}`;
+    try {
+      const fd = openSync(directory, "r");
+      this.#directory = { path: directory, stats: fstatSync(fd), fd };
+      this.#takeLock(path.join(directory, `${OWN_PREFIX}lock${suffix}`));
+    } catch {
+      // The first read or write of a file there reports the cause.
+    }
+  }
+
+  #takeLock(file: string): void {
+    this.#lock?.held?.release();
+    this.#lock = undefined;
+    this.#lock = { file, held: takeKernelLock(file) };
+    this.isShared = this.#lock.held === undefined;
+  }
+}
+
+/** An overlay file system counts no links of a directory. */
+function isRemoved(fd: number): boolean {
+  if (process.platform !== "linux") return true;
+  return fstatSync(fd).nlink === 0 || readlinkSync(`/proc/self/fd/${fd}`).endsWith(" (deleted)");
 }

@@ -9,24 +9,34 @@ import {
   openSync,
   readFileSync,
   rmSync,
+  type Stats,
   watch,
   writeSync,
 } from "node:fs";
+import path from "node:path";
 import { systemTimers } from "../../runtime/node/time.js";
 import { FILE_LIMITS } from "../limits.js";
 
 /** Other systems deliver events late, or out of order. */
-const HAS_ORDERED_EVENTS = process.platform === "linux";
+export const HAS_ORDERED_EVENTS = process.platform === "linux";
 
 export interface WatcherDeps {
   readonly barrierFile: string;
+  /** @param isMoved - it was created, renamed or removed, or is a directory */
+  onChange(file: string, isMoved: boolean): void;
   /** Events may have been dropped, so only a scan finds every change. */
   onLost(): void;
 }
 
+interface Watch {
+  readonly watcher: FSWatcher;
+  readonly inode: number;
+  readonly children: Set<string>;
+}
+
 export class Watcher {
   readonly #deps: WatcherDeps;
-  readonly #watches = new Map<string, { readonly watcher: FSWatcher; readonly inode: number }>();
+  readonly #watches = new Map<string, Watch>();
   /** The kernel drops events without an error when its queue is full. */
   readonly #burstMax = queueLength() / 2;
   #burst = 0;
@@ -38,35 +48,42 @@ export class Watcher {
     this.#deps = deps;
   }
 
-  isWatching(directory: string, inode: number): boolean {
-    return this.#watches.get(directory)?.inode === inode;
-  }
-
   /** @throws Error with code `ENOSPC` or `EMFILE` if the system's limit of watches is reached */
-  watch(directory: string, inode: number, onChange: (name: string) => void): void {
-    if (this.isWatching(directory, inode)) return;
-    this.forget(directory);
-    const watcher = watch(directory, (_event, name) => {
+  watch(target: string, stats: Stats): void {
+    if (this.#watches.get(target)?.inode === stats.ino) return;
+    this.forget(target);
+    const prefix = stats.isDirectory() ? path.join(target, "/") : undefined;
+    const watcher = watch(target, (event, name) => {
       this.#countEvent();
-      if (name === null) this.#deps.onLost();
-      else onChange(name);
+      if (name === null) return this.#deps.onLost();
+      const file = prefix === undefined ? target : prefix + name;
+      const isMoved = event === "rename" && prefix !== undefined;
+      // A new directory can get the inode of a deleted one.
+      if (isMoved) this.forget(file);
+      this.#deps.onChange(file, isMoved);
     });
     watcher.on("error", () => this.#deps.onLost());
-    this.#watches.set(directory, { watcher, inode });
+    this.#watches.set(target, { watcher, inode: stats.ino, children: new Set() });
+    this.#watches.get(path.dirname(target))?.children.add(target);
   }
 
-  /** Call for each event that names a directory: a new one can get the inode of a deleted one. */
-  forget(directory: string): void {
-    this.#watches.get(directory)?.watcher.close();
-    this.#watches.delete(directory);
+  /** With the watches below it, which would follow their directories to other paths. */
+  forget(target: string): void {
+    const known = this.#watches.get(target);
+    if (known === undefined) return;
+    known.watcher.close();
+    this.#watches.delete(target);
+    this.#watches.get(path.dirname(target))?.children.delete(target);
+    for (const child of known.children) this.forget(child);
   }
 
   forgetAll(): void {
     for (const directory of this.#watches.keys()) this.forget(directory);
   }
 
-  /** Resolves when every change before this call has been reported. */
+  /** On Linux, resolves when every change before this call has been reported. */
   passBarrier(): Promise<void> {
+    if (!HAS_ORDERED_EVENTS) return this.#passing;
     // The kernel merges equal events, so only one write may be outstanding.
     this.#passing = this.#passing.then(() => this.#awaitEvent());
     return this.#passing;
@@ -92,8 +109,7 @@ export class Watcher {
         resolve();
       };
       try {
-        if (HAS_ORDERED_EVENTS) writeSync(this.#openBarrier(), "x", 0);
-        else giveUp();
+        writeSync(this.#openBarrier(), "x", 0);
       } catch {
         giveUp();
       }

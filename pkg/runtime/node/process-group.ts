@@ -68,6 +68,15 @@ export class ProcessGroup {
     });
   }
 
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** What `signal` has stopped: without `/proc`, the negative id of the group. */
+  suspendedPids(): number[] {
+    return this.#isSuspended ? (this.pids() ?? [-(this.pid ?? 0)]) : [];
+  }
+
   /** The processes that have not ended; undefined without `/proc`. */
   pids(): number[] | undefined {
     return this.#processes()?.map(({ pid }) => pid);

@@ -13,6 +13,8 @@ const PACKAGE_MANAGER =
 
 export interface ProcessStatus {
   readonly pid: number;
+  /** A letter, such as `T` if it is stopped. */
+  readonly state: string;
   readonly parent: number;
   readonly group: number;
   readonly session: number;
@@ -24,10 +26,17 @@ export interface ProcessStatus {
 export function statusOf(pid: number | "self"): ProcessStatus | undefined {
   const stat = read(pid, "stat");
   // The program's name precedes these fields, and may contain any character.
-  const [state, ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  const [state = "", ...fields] = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   if (stat === "" || state === "Z") return undefined;
   const [parent = 0, group = 0, session = 0, _terminal, foregroundGroup = 0] = fields.map(Number);
-  return { pid: Number.parseInt(stat, 10), parent, group, session, foregroundGroup };
+  return { pid: Number.parseInt(stat, 10), state, parent, group, session, foregroundGroup };
+}
+
+/** The letter of each of its threads. */
+export function threadStatesOf(pid: number): string {
+  const threads = orEmpty(() => readdirSync(`/proc/${pid}/task`).join()).split(",");
+  const stats = threads.map((thread) => read(pid, `task/${thread}/stat`));
+  return stats.map((stat) => stat.charAt(stat.lastIndexOf(")") + 2)).join("");
 }
 
 /** @returns undefined without `/proc`, or if it shows the ids of another namespace */

@@ -3,22 +3,37 @@
  * it passes the write lock, has the same effect at any index, and may be repeated.
  */
 
+import { posix } from "node:path";
 import { isSafeCount } from "../../base/index.js";
 
 export const FILES_LEVEL = 13;
+/** Cuts, patches, and names in place of roots and paths. */
+export const CUTS_LEVEL = 14;
 export const FILE_CHUNK_BYTES = 256 * 1024;
+export const FILE_BLOCK_BYTES = 4096;
 /** SHA-256 in base64url. */
 const HASH_CHARS = 43;
 const KINDS = ["file", "database", "directory", "link"] as const;
 
 export interface FileContent {
-  /** `database` is a consistent copy of another SQLite file. */
+  /** Below level 14, `database` is a SQLite file that must have no side file. */
   readonly kind: (typeof KINDS)[number];
   readonly mode: number;
   readonly mtimeMs: number;
   readonly size: number;
   /** The concatenated hashes of its chunks, or the target of a link. */
   readonly data: string;
+  /** Identifies the content of a patched file, whose `data` is empty. */
+  readonly digest?: string;
+  /** The replica's rows of a patched file. Every version from `baseIndex` on differs only by newer rows. */
+  readonly pieces?: { readonly id: number; readonly baseIndex: number };
+}
+
+/** The difference from the logged version. The ranges apply after the chunks. */
+export interface FilePatch {
+  readonly chunks: readonly (readonly [number: number, hash: string])[];
+  /** Each lies within one block. Their bytes follow those of the entry's chunks. */
+  readonly ranges: readonly (readonly [offset: number, length: number])[];
 }
 
 export interface FilePath {
@@ -33,6 +48,8 @@ export interface FileChange extends FilePath {
   readonly base: number;
   /** Null deletes the file. */
   readonly content: FileContent | null;
+  /** Only in a cut, which may have several for one path. */
+  readonly patch?: FilePatch;
 }
 
 export interface FilesEntry {
@@ -45,6 +62,8 @@ export interface FilesEntry {
   readonly seeded?: readonly string[];
   /** Deletes the chunks that no file uses. */
   readonly sweeps?: boolean;
+  /** The changes of all parts take effect with the last one, or none does. */
+  readonly cut?: { readonly number: number; readonly part: number; readonly isLast: boolean };
 }
 
 /** The state of the replica's files, in its metadata. */
@@ -58,6 +77,10 @@ export interface FileTotals {
   /** The deleted paths that are still recorded, and the last deletion that no longer is. */
   readonly deletions: number;
   readonly prunedIndex: number;
+  /** The last id of a patched file. Present once the tables have the form of level 14. */
+  readonly lastId?: number;
+  /** The last cut that has begun, with its result once it has ended. */
+  readonly cut?: { readonly source: string; readonly number: number; readonly index?: number };
 }
 
 export const NO_FILES: FileTotals = {
@@ -70,17 +93,42 @@ export const NO_FILES: FileTotals = {
 };
 
 export function chunksOf(content: FileContent | null | undefined): string[] {
-  if (content?.kind !== "file" && content?.kind !== "database") return [];
+  if (!isRegular(content)) return [];
   return Array.from({ length: Math.ceil(content.data.length / HASH_CHARS) }, (_, at) =>
     content.data.slice(at * HASH_CHARS, (at + 1) * HASH_CHARS),
   );
 }
 
+/** @returns undefined beyond the last chunk, and for a patched file */
+export function chunkAt({ data }: FileContent, number: number): string | undefined {
+  return data.slice(number * HASH_CHARS, (number + 1) * HASH_CHARS) || undefined;
+}
+
+export function isRegular(content: FileContent | null | undefined): content is FileContent {
+  return content?.kind === "file" || content?.kind === "database";
+}
+
+/** From level 14 it identifies the file, so that a changed list keeps the newest version. */
+export function nameOf({ root, path }: FilePath): string {
+  return posix.join(root, path).replace(/(?<=.)\/$/, "");
+}
+
+/** @returns the path of `name` below `root`, or undefined if it is elsewhere */
+export function pathBelow(root: string, name: string): string | undefined {
+  const top = nameOf({ root, path: "" });
+  const prefix = top === "." ? "" : top.replace(/\/?$/, "/");
+  if (name === top) return "";
+  const path = name.slice(prefix.length);
+  return name.startsWith(prefix) && isRelativePath(path) ? path : undefined;
+}
+
+const isText = (value: unknown): boolean => typeof value === "string";
+
 export function isFilesEntry(given: unknown): given is FilesEntry {
-  const { source, chunks, changes, seeded = [] } = Object(given);
-  const isText = (value: unknown): boolean => typeof value === "string";
+  const { source, chunks, changes, seeded = [], cut } = Object(given);
   return (
     isText(source) &&
+    (cut === undefined || [cut?.number, cut?.part].every(isSafeCount)) &&
     isListOf(seeded, isText) &&
     isListOf(chunks, (one) => Array.isArray(one) && isText(one[0]) && isSafeCount(one[1])) &&
     isListOf(changes, isChange)
@@ -92,9 +140,11 @@ function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
 }
 
 function isChange(given: unknown): boolean {
-  const { root, path, base, content } = Object(given);
+  const { root, path, base, content, patch } = Object(given);
   if (typeof root !== "string" || !isRelativePath(path) || !isSafeCount(base)) return false;
-  const { kind, mode, mtimeMs, size, data } = Object(content);
+  const { kind, mode, mtimeMs, size, data, digest, pieces } = Object(content);
+  if (pieces !== undefined || isText(digest) !== (patch !== undefined)) return false;
+  if (patch !== undefined && (kind !== "file" || !isPatch(patch, size))) return false;
   return (
     content === null ||
     (KINDS.includes(kind) &&
@@ -104,8 +154,20 @@ function isChange(given: unknown): boolean {
   );
 }
 
+function isPatch(given: unknown, size: number): boolean {
+  const { chunks, ranges } = Object(given);
+  const isPair = (one: unknown): one is [number, number] =>
+    Array.isArray(one) && isSafeCount(one[0]);
+  const isInBlock = ([offset, length]: [number, number]): boolean =>
+    isSafeCount(length) && (offset % FILE_BLOCK_BYTES) + length <= FILE_BLOCK_BYTES;
+  return (
+    isListOf(chunks, (one) => isPair(one) && one[0] * FILE_CHUNK_BYTES < size && isText(one[1])) &&
+    isListOf(ranges, (one) => isPair(one) && isInBlock(one) && one[0] + one[1] <= size)
+  );
+}
+
 /** Whether the path stays below its root. */
-export function isRelativePath(path: unknown): boolean {
+function isRelativePath(path: unknown): boolean {
   if (typeof path !== "string" || path.includes("\0")) return false;
   return path === "" || path.split("/").every((name) => !["", ".", ".."].includes(name));
 }

@@ -18,7 +18,8 @@ export function onlyDeletes({ type, data }: Envelope): boolean {
   const command = decodeCommand(Number(type), data);
   if (command === undefined) return false;
   const { body, chunk } = command;
-  if (body[0] === "files") return !chunk && body[1].changes.every(({ content }) => !content);
+  // Without bytes, it deletes or renames.
+  if (body[0] === "files") return !chunk;
   const { unchanged, error } = command.execution ?? {};
   if ((unchanged || error !== undefined) && data.length <= UNCHANGED_BYTES_MAX) return true;
   const verbs = loggedStatements(command).flatMap(([sql]) => Array.from(statementsOf(sql), verbOf));

@@ -250,7 +250,7 @@ export class Applier {
    */
   #applyFiles(entry: Entry, files: FilesEntry, bytes: Buffer | undefined): void {
     this.begin();
-    if (this.metadata.files === undefined) this.executor.invalidateSchema();
+    if (this.#files.changesSchema) this.executor.invalidateSchema();
     const text = `[0,${JSON.stringify(this.#files.apply(files, bytes, entry.index))}]`;
     this.#deps.onResult(entry, toResult(entry.index, { code: null, text }));
     this.#skip(entry);

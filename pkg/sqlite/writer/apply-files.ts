@@ -1,110 +1,210 @@
 import type { Connection, Statement } from "../file/connection.js";
-import { createFileTables, LoggedFiles } from "../file/file-tables.js";
+import {
+  CUT_TABLES,
+  createFileTables,
+  dropFileTables,
+  fileTablesOf,
+  type LoggedFile,
+  LoggedFiles,
+  lazyStatements,
+} from "../file/file-tables.js";
 import type { Metadata } from "../file/metadata.js";
 import {
+  CUTS_LEVEL,
   chunksOf,
   type FileChange,
   type FileContent,
+  type FilePath,
   type FilesEntry,
+  type FileTotals,
+  isRegular,
   NO_FILES,
+  nameOf,
 } from "../format/files.js";
+import { bytesFrom, FileContents } from "./file-contents.js";
 
 /** These limits decide the content of the tables, so they are formats. */
 const DELETIONS_KEPT = 20_000;
 const SOURCES_KEPT = 10_000;
 
 const WRITES = {
-  addData: "INSERT INTO _nornic_file_data (bytes) VALUES (?)",
-  addChunk: "INSERT INTO _nornic_file_chunks VALUES (?, ?, 0)",
-  use: "UPDATE _nornic_file_chunks SET uses = uses + ? WHERE hash = ?",
-  dropChunk: "DELETE FROM _nornic_file_chunks WHERE hash = ? AND uses = 0 RETURNING id",
-  sweep: "DELETE FROM _nornic_file_chunks WHERE uses = 0 RETURNING id",
-  dropData: "DELETE FROM _nornic_file_data WHERE id = ?",
   put: "REPLACE INTO _nornic_files VALUES (?, ?, ?, ?, ?)",
+  keys: "SELECT root, path FROM _nornic_files ORDER BY log_index, root, path",
+  take: "DELETE FROM _nornic_files WHERE root = ? AND path = ? RETURNING log_index, source, content",
   prune: `DELETE FROM _nornic_files WHERE (root, path) IN (SELECT root, path FROM _nornic_files
     WHERE content IS NULL ORDER BY log_index, root, path LIMIT ?) RETURNING log_index`,
   updateSource: "UPDATE _nornic_file_sources SET log_index = ? WHERE source = ?",
   addSource: "INSERT INTO _nornic_file_sources VALUES (?, ?)",
   pruneSources: `DELETE FROM _nornic_file_sources WHERE source IN (SELECT source
     FROM _nornic_file_sources ORDER BY log_index DESC LIMIT -1 OFFSET ${SOURCES_KEPT})`,
+  addPart: "REPLACE INTO _nornic_file_parts VALUES (?, ?, ?)",
+  part: "SELECT changes, bytes FROM _nornic_file_parts WHERE number = ?",
+  dropParts: "DELETE FROM _nornic_file_parts WHERE number >= 0",
 } as const;
+
+type Take = (length: number) => Buffer;
+type Version = Pick<LoggedFile, "source" | "index">;
 
 /** Applies the entries of an application's files, in the open transaction. */
 export class FileWriter {
   readonly #connection: Connection;
   readonly #metadata: Metadata;
   readonly #files: LoggedFiles;
-  readonly #statements = new Map<keyof typeof WRITES, Statement>();
+  readonly #contents: FileContents;
+  readonly #statement: (name: keyof typeof WRITES) => Statement;
 
   constructor(connection: Connection, metadata: Metadata) {
     this.#connection = connection;
     this.#metadata = metadata;
     this.#files = new LoggedFiles(connection, true);
+    this.#contents = new FileContents(connection, this.#files);
+    this.#statement = lazyStatements(connection, WRITES);
   }
 
-  /** @returns for each change, the index at which it has taken effect, or 0 if it was refused */
-  apply(entry: FilesEntry, bytes: Buffer | undefined, index: number): number[] {
-    if (this.#metadata.files === undefined) createFileTables(this.#connection);
-    this.#metadata.files ??= NO_FILES;
+  /** Whether the next entry creates tables. */
+  get changesSchema(): boolean {
+    const { files, level } = this.#metadata;
+    return files === undefined || (level >= CUTS_LEVEL && !this.#hasNames);
+  }
+
+  /**
+   * @returns the index at which each change has taken effect, or 0 if it was refused. The last entry
+   *   of a cut has one result for all of its changes, and the others none.
+   */
+  apply(entry: FilesEntry, bytes: Buffer = Buffer.alloc(0), index: number): number[] {
+    const { source, chunks, changes, cut, seeded, sweeps = false } = entry;
     // An export copies free pages too, and must not contain a deleted file.
     this.#connection.pragma("main.secure_delete = ON");
     try {
-      this.#addChunks(entry, bytes ?? Buffer.alloc(0));
-      const released: string[] = [];
-      const results = entry.changes.map((one) => this.#change(entry, one, index, released));
-      const unused = entry.sweeps
-        ? this.#ids("sweep")
-        : released.flatMap((hash) => this.#ids("dropChunk", hash));
-      for (const id of unused) this.#statement("dropData").run(id);
-      if (results.includes(index) || entry.seeded) this.#finish(entry, index);
+      if (this.changesSchema) this.#createTables();
+      const take = bytesFrom(bytes);
+      this.#contents.addChunks(chunks, take);
+      const results =
+        cut && this.#hasNames
+          ? this.#applyCut(cut, changes, take(bytes.length), { source, index })
+          : changes.map((one) => this.#applyAlone(one, take, { source, index }));
+      this.#contents.dropUnused(sweeps);
+      if (results.includes(index) || seeded) this.#finish(entry, index);
       return results;
     } finally {
       this.#connection.pragma("main.secure_delete = OFF");
     }
   }
 
-  #addChunks({ chunks }: FilesEntry, bytes: Buffer): void {
-    let end = 0;
-    for (const [hash, size] of chunks) {
-      end += size;
-      if (end > bytes.length || this.#files.hasChunk(hash)) continue;
-      const { lastInsertRowid } = this.#statement("addData").run(bytes.subarray(end - size, end));
-      this.#statement("addChunk").run(hash, BigInt(lastInsertRowid));
+  get #totals(): FileTotals {
+    return this.#metadata.files ?? NO_FILES;
+  }
+
+  get #hasNames(): boolean {
+    return this.#totals.lastId !== undefined;
+  }
+
+  #update(changes: Partial<FileTotals>): void {
+    this.#metadata.files = { ...this.#totals, ...changes };
+  }
+
+  /** At level 14, each row gets its name. Where two roots have held one file, the newer row stays. */
+  #createTables(): void {
+    if (this.#metadata.files === undefined) {
+      dropFileTables(this.#connection);
+      createFileTables(this.#connection, fileTablesOf(NO_FILES));
+      this.#update({});
+    }
+    if (this.#metadata.level < CUTS_LEVEL) return;
+    createFileTables(this.#connection, CUT_TABLES);
+    this.#update({ lastId: 0 });
+    for (const { root, path } of this.#statement("keys").all() as FilePath[]) {
+      const row = this.#statement("take").raw().get(root, path) as unknown[];
+      const older = this.#files.get({ root, path });
+      this.#contents.replace(older?.content, undefined);
+      if (older !== undefined) this.#count(older.content, -1);
+      this.#statement("put").run("", nameOf({ root, path }), ...row);
     }
   }
 
-  #change(entry: FilesEntry, change: FileChange, index: number, released: string[]): number {
-    const { root, path, base, content } = change;
+  #applyAlone(change: FileChange, take: Take, version: Version): number {
     const before = this.#files.get(change);
-    const json = content && JSON.stringify(content);
-    if ((before?.index ?? 0) !== base) {
+    if ((before?.index ?? 0) !== change.base) {
       const isRepeated =
-        before?.source === entry.source && JSON.stringify(before.content) === (json ?? undefined);
+        before?.source === version.source &&
+        JSON.stringify(before.content ?? null) === JSON.stringify(change.content);
       return isRepeated ? before.index : 0;
     }
-    const chunks = chunksOf(content);
-    if (!chunks.every((hash) => this.#files.hasChunk(hash))) return 0;
-    const kept = new Set(chunks);
-    const earlier = new Set(chunksOf(before?.content));
-    for (const hash of kept) if (!earlier.delete(hash)) this.#statement("use").run(1, hash);
-    for (const hash of earlier) {
-      this.#statement("use").run(-1, hash);
-      released.push(hash);
+    if (change.patch || !this.#hasChunks(change)) return 0;
+    this.#put(change, take, version);
+    return version.index;
+  }
+
+  #applyCut(
+    { number, part, isLast }: NonNullable<FilesEntry["cut"]>,
+    changes: readonly FileChange[],
+    bytes: Buffer,
+    version: Version,
+  ): number[] {
+    const { source } = version;
+    const last = this.#totals.cut?.source === source ? this.#totals.cut : undefined;
+    if (last !== undefined && last.number > number) return [0];
+    if (last?.number === number && last.index !== undefined) return [last.index];
+    if (last?.number !== number) this.#statement("dropParts").run();
+    if (!isLast) {
+      this.#statement("addPart").run(part, JSON.stringify(changes), bytes);
+      this.#update({ cut: { source, number } });
+      return [];
     }
-    this.#statement("put").run(root, path, index, entry.source, json);
+    const partAt = (at: number): readonly [readonly FileChange[], Buffer] | undefined => {
+      if (at === part) return [changes, bytes];
+      const row = this.#statement("part").raw().get(at) as [string, Buffer] | undefined;
+      return row && [JSON.parse(row[0]), row[1]];
+    };
+    const fits = (one: FileChange): boolean =>
+      (this.#files.get(one)?.index ?? 0) === one.base && this.#hasChunks(one);
+    let isValid = true;
+    for (let at = 0; isValid && at <= part; at += 1) isValid = partAt(at)?.[0].every(fits) === true;
+    for (let at = 0; isValid && at <= part; at += 1) {
+      const [ofPart = [], payload = bytes] = partAt(at) ?? [];
+      const take = bytesFrom(payload);
+      for (const one of ofPart) this.#put(one, take, version);
+    }
+    if (part > 0) this.#statement("dropParts").run();
+    const index = isValid ? version.index : 0;
+    this.#update({ cut: { source, number, index } });
+    return [index];
+  }
+
+  #hasChunks({ content, patch }: FileChange): boolean {
+    const hashes = patch ? patch.chunks.map(([, hash]) => hash) : chunksOf(content);
+    return hashes.every((hash) => this.#files.hasChunk(hash));
+  }
+
+  #put(change: FileChange, take: Take, { source, index }: Version): void {
+    const before = this.#files.get(change);
+    let content = change.content ?? undefined;
+    if (change.patch && content) {
+      const patched = { ...content, pieces: before?.content?.pieces ?? this.#split(before, index) };
+      this.#contents.patch(patched, change.patch, take, index);
+      content = patched;
+    } else this.#contents.replace(before?.content, content);
+    const key = this.#hasNames ? ["", nameOf(change)] : [change.root, change.path];
+    this.#statement("put").run(...key, index, source, content ? JSON.stringify(content) : null);
     if (before !== undefined) this.#count(before.content, -1);
-    this.#count(content ?? undefined, 1);
-    return index;
+    this.#count(content, 1);
+  }
+
+  #split(before: LoggedFile | undefined, index: number): NonNullable<FileContent["pieces"]> {
+    const id = (this.#totals.lastId ?? 0) + 1;
+    const pieces = { id, baseIndex: before && isRegular(before.content) ? before.index : index };
+    this.#update({ lastId: id });
+    this.#contents.split(before?.content, pieces);
+    return pieces;
   }
 
   #count(content: FileContent | undefined, sign: 1 | -1): void {
-    const totals = this.#metadata.files ?? NO_FILES;
-    this.#metadata.files = {
-      ...totals,
-      count: totals.count + (content === undefined || content.kind === "directory" ? 0 : sign),
-      bytes: totals.bytes + sign * (content?.size ?? 0),
-      deletions: totals.deletions + (content === undefined ? sign : 0),
-    };
+    const { count, bytes, deletions } = this.#totals;
+    this.#update({
+      count: count + (content === undefined || content.kind === "directory" ? 0 : sign),
+      bytes: bytes + sign * (content?.size ?? 0),
+      deletions: deletions + (content === undefined ? sign : 0),
+    });
   }
 
   #finish({ source, seeded = [] }: FilesEntry, index: number): void {
@@ -112,26 +212,16 @@ export class FileWriter {
       this.#statement("addSource").run(source, index);
       this.#statement("pruneSources").run();
     }
-    const totals = this.#metadata.files ?? NO_FILES;
-    const excess = totals.deletions - DELETIONS_KEPT;
+    const { roots, deletions, prunedIndex } = this.#totals;
+    const excess = deletions - DELETIONS_KEPT;
     // Pruning reads the whole table, so it takes half of the deletions at once.
-    const pruned = excess > 0 ? this.#ids("prune", excess + DELETIONS_KEPT / 2) : [];
-    this.#metadata.files = {
-      ...totals,
+    const count = excess + DELETIONS_KEPT / 2;
+    const pruned = excess > 0 ? (this.#statement("prune").pluck().all(count) as number[]) : [];
+    this.#update({
       index,
-      roots: [...new Set([...totals.roots, ...seeded])],
-      deletions: totals.deletions - pruned.length,
-      prunedIndex: pruned.reduce((a, b) => Math.max(a, b), totals.prunedIndex),
-    };
-  }
-
-  #ids(name: keyof typeof WRITES, ...params: unknown[]): number[] {
-    return this.#statement(name).pluck().all(params) as number[];
-  }
-
-  #statement(name: keyof typeof WRITES): Statement {
-    const statement = this.#statements.get(name) ?? this.#connection.prepare(WRITES[name]);
-    this.#statements.set(name, statement);
-    return statement;
+      roots: [...new Set([...roots, ...seeded])],
+      deletions: deletions - pruned.length,
+      prunedIndex: pruned.reduce((a, b) => Math.max(a, b), prunedIndex),
+    });
   }
 }

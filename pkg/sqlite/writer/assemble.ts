@@ -3,7 +3,7 @@
 import { appendFileSync } from "node:fs";
 import { sqliteCodeOf } from "../errors.js";
 import { type Connection, selectColumn, withConnection } from "../file/connection.js";
-import { createFileTables, dropFileTables, FILE_TABLES } from "../file/file-tables.js";
+import { createFileTables, dropFileTables, fileTablesOf } from "../file/file-tables.js";
 import { createInternalTables, type Metadata } from "../file/metadata.js";
 import type { CommandBody } from "../format/command.js";
 
@@ -80,15 +80,16 @@ function toReplica(
   withConnection(target, (replica) => {
     replica.exec("BEGIN");
     createInternalTables(replica);
-    (metadata.files ? createFileTables : dropFileTables)(replica);
+    dropFileTables(replica);
+    createFileTables(replica, fileTablesOf(metadata.files));
     // ATTACH would fail for a file in UTF-16.
     for (const table of [
       "_nornic_requests",
       "_nornic_results",
       ...(keepsMigrations ? ["_nornic_migrations"] : []),
-      ...(metadata.files ? FILE_TABLES : []),
+      ...fileTablesOf(metadata.files),
     ]) {
-      const select = connection.prepare(`SELECT * FROM ${table}`).raw();
+      const select = connection.prepare(`SELECT * FROM ${table}`).raw().safeIntegers();
       const insert = replica.prepare(
         `INSERT INTO ${table} VALUES (${select.columns().map(() => "?")})`,
       );

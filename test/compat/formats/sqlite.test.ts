@@ -1,6 +1,7 @@
 import { crc32, inflateRawSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { sumOf } from "../../../pkg/files/disk/file-image.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { selectAll, withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
@@ -380,17 +381,42 @@ it("pins the entries, results, tables and checksums of an application's files", 
     delete: command(["files", entry(["b", 2, null], ["a", 1, null])]),
     sweep: command(["files", { ...entry(), sweeps: true }]),
   };
-  const cases: Cases = {};
-  for (const [name, one] of Object.entries(commands)) {
-    const [result] = replica.apply([log.plain(one)]);
-    cases[name] = one.data;
-    cases[`${name} result`] = `${result?.ok && result.value}`;
-  }
-  const tables = ["state", "files", "file_chunks", "file_data", "file_sources"];
-  for (const source of ["sql FROM sqlite_schema", ...tables.map((one) => `* FROM _nornic_${one}`)])
-    cases[source] = JSON.stringify(
-      withConnection(replica.file, (one) => selectAll(one, `SELECT ${source}`)),
-    );
-  cases.checksums = await replica.checksums();
-  expectFixture("application-files", cases);
+  const pin = async (fixture: string, run: typeof commands, more: string[] = []) => {
+    const cases: Cases = {};
+    for (const [name, one] of Object.entries(run)) {
+      const [result] = replica.apply([log.plain(one)]);
+      cases[name] = one.data;
+      cases[`${name} result`] = `${result?.ok && result.value}`;
+    }
+    const tables = ["state", "files", "file_chunks", "file_data", "file_sources", ...more];
+    for (const from of ["sql FROM sqlite_schema", ...tables.map((one) => `* FROM _nornic_${one}`)])
+      cases[from] = JSON.stringify(
+        withConnection(replica.file, (one) => selectAll(one, `SELECT ${from}`)),
+      );
+    cases.checksums = await replica.checksums();
+    expectFixture(fixture, cases);
+  };
+  await pin("application-files", commands);
+
+  replica.apply([log.level(14)]);
+  const digest = sumOf(Buffer.from("jello!"), 0).toString(16);
+  const patched = { ...file, size: 6, data: "", digest };
+  const patch = {
+    chunks: [],
+    ranges: [
+      [0, 1],
+      [5, 1],
+    ],
+  };
+  const changes = [{ root: "./data/", path: "a", base: 2, content: patched, patch }];
+  const cut = (number: number, part: number, isLast: boolean) => ({
+    cut: { number, part, isLast },
+  });
+  const cuts = {
+    part: command(["files", { ...entry(), changes, ...cut(1, 0, false) }], Buffer.from("j!")),
+    last: command(["files", { ...entry(["c", 0, file]), ...cut(1, 1, true) }]),
+    refused: command(["files", { ...entry(["d", 0, link], ["a", 2, null]), ...cut(2, 0, true) }]),
+    unfinished: command(["files", { ...entry(["c", 7, null]), ...cut(3, 0, false) }]),
+  };
+  await pin("application-files-14", cuts, ["file_pieces", "file_parts"]);
 });

@@ -1,10 +1,7 @@
-import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { databaseOf, readContent } from "../../../pkg/files/disk/read-disk.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { PowerLoss } from "../../../pkg/files/thread/power-loss.js";
 import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.js";
@@ -13,27 +10,9 @@ import { seededRandom } from "../../../pkg/simulation/index.js";
 import { requires } from "../../harness/prerequisites.js";
 import { override } from "../../simulation/accidents/override.js";
 import { runsOf } from "../../support/lane-sampling.js";
-import { Disk, FileLog } from "../../support/sqlite/file-members.js";
+import { Disk, FileLog, pair, reboot } from "../../support/sqlite/file-members.js";
 
-const MIB = 1024 * 1024;
 const limit = (limits) => onTestFinished(override(FILE_LIMITS, limits));
-
-async function pair(files = {}, settings = {}) {
-  const log = new FileLog();
-  const leader = await new Disk(log, files, settings).lead();
-  return { log, leader, follower: await new Disk(log, {}, settings).follow() };
-}
-
-/** Makes the stopped member's record that of another boot. */
-function reboot(disk: Disk, boot = {}): void {
-  const record = new Database(disk.at("data/app.db.nornic/replicated-files/record.db"));
-  const last = JSON.parse(
-    record.prepare("SELECT value FROM state WHERE name = 'boot'").get().value,
-  );
-  const value = JSON.stringify({ ...last, id: "earlier", ...boot });
-  record.prepare("UPDATE state SET value = ? WHERE name = 'boot'").run(value);
-  record.close();
-}
 
 describe("before a commit", () => {
   const OPERATIONS = [
@@ -61,7 +40,7 @@ describe("before a commit", () => {
         }
         await leader.commit();
         if (random.below(3) === 0) continue;
-        await follower.member.drain();
+        await follower.drain();
         expect(follower.tree("data", true), `seed ${seed}`).toEqual(leader.tree("data", true));
       }
       expect([...leader.setAside(), ...follower.setAside()], `seed ${seed}`).toEqual([]);
@@ -82,37 +61,6 @@ describe("before a commit", () => {
       expect(await leader.logged()).toEqual(["data/a", "data/b", "data/last"]);
     },
   );
-
-  it("FS-4 an open or large file delays no commit, and follows", requires("linux"), async () => {
-    limit({ awaitedBytesMax: MIB, deferMs: 60_000 });
-    const { leader } = await pair();
-    const descriptor = fs.openSync(leader.at("data/open"), "w");
-    fs.writeSync(descriptor, "half");
-    leader.write("data/large", Buffer.alloc(MIB + 1));
-    await leader.commit();
-    expect(await leader.logged()).toEqual([]);
-    expect(await leader.member.status()).toMatchObject({ pending: 2 });
-    fs.closeSync(descriptor);
-    await leader.commit();
-    expect(await leader.logged()).toEqual(["data/open"]);
-    await leader.member.drain();
-    expect(await leader.logged()).toEqual(["data/large", "data/open"]);
-  });
-
-  it("FS-4 a small file passes a large one that is being sent", async () => {
-    limit({ awaitedBytesMax: MIB });
-    const { log, leader } = await pair();
-    leader.write("data/large", randomBytes(8 * MIB));
-    let committed: Promise<number> | undefined;
-    log.beforeSend = () => {
-      if (committed !== undefined) return;
-      leader.write("data/small", "x");
-      committed = leader.commit().then(() => log.sentBytes);
-    };
-    await leader.member.drain();
-    expect(await committed).toBeLessThan(4 * MIB);
-    expect(await leader.logged()).toEqual(["data/large", "data/small"]);
-  });
 
   it("FS-4 a transient failure fails the commit, and an unknown outcome loses no later change", async () => {
     const { log, leader, follower } = await pair();
@@ -147,51 +95,6 @@ describe("before a commit", () => {
     },
   );
 
-  it.each([
-    ["the number of files", { filesMax: 1 }, /limit of 1 files/],
-    ["the total size", { totalBytesMax: 4 }, /exceed the limit/],
-    ["the free space", { spaceFactor: 1e15 }, /free space/],
-  ])("a file past %s is named, and fails no commit", async (_, limits, cause) => {
-    const { leader } = await pair({ "data/a": "abc" });
-    limit(limits);
-    leader.write("data/b", "abc");
-    await leader.commit();
-    const { faults, count } = await leader.member.status();
-    expect([count, faults]).toEqual([
-      1,
-      [{ kind: "skipped", path: "data/b", cause: expect.stringMatching(cause) }],
-    ]);
-  });
-
-  it("sends only the changed chunks of a file, and none for a rename", async () => {
-    const { log, leader, follower } = await pair({ "data/a": randomBytes(2 * MIB) });
-    const descriptor = fs.openSync(leader.at("data/a"), "r+");
-    fs.writeSync(descriptor, "changed", MIB);
-    fs.closeSync(descriptor);
-    await leader.commit();
-    fs.renameSync(leader.at("data/a"), leader.at("data/b"));
-    await leader.commit();
-    expect(log.sentBytes).toBe(2.25 * MIB);
-    expect((await follower.follow()).tree()).toEqual(leader.tree());
-  });
-
-  it.each([
-    ["a directory with more files than an entry", 12, 10],
-    ["a file that no commit awaits", 1, MIB + 1],
-  ])("a rename of %s never takes it out of the log", async (_, count, size) => {
-    limit({ entryChangesMax: 5, awaitedBytesMax: MIB, deferMs: 60_000 });
-    const files = Array.from({ length: count }, (_, at) => [`data/a/${at}`, randomBytes(size)]);
-    const { log, leader, follower } = await pair(Object.fromEntries(files));
-    await leader.commit();
-    const counts: number[] = [];
-    log.beforeSend = async () => void counts.push((await leader.logged()).length);
-    fs.renameSync(leader.at("data/a"), leader.at("data/b"));
-    await leader.commit();
-    await leader.member.drain();
-    expect([Math.min(...counts), log.sentBytes]).toEqual([count, count * size]);
-    expect((await follower.follow()).tree()).toEqual(leader.tree());
-  });
-
   it("replicates a listed file, and a directory that appears later", async () => {
     const { leader, follower } = await pair({}, { listed: ["home/key", "uploads"] });
     for (const text of ["one", "two"]) {
@@ -199,12 +102,12 @@ describe("before a commit", () => {
       leader.write("home/other", text);
       leader.write("uploads/deep/a", text);
       await leader.commit();
-      await follower.member.drain();
+      await follower.drain();
       expect(follower.tree(".")).toEqual({ "./home/key": text, "./uploads/deep/a": text });
     }
   });
 
-  it("leaves out the database, the node's files, node_modules and local patterns", async () => {
+  it("leaves out the database, the node's files and local patterns", async () => {
     const names =
       "app.db app.db-wal app.db.original secret node_modules/a lost+found/a logs/a b.log app.db.json";
     const files = Object.fromEntries(names.split(" ").map((name) => [`data/${name}`, "x"]));
@@ -212,7 +115,7 @@ describe("before a commit", () => {
       local: ["data/logs", "*.log"],
       ownPaths: ["data/secret"],
     });
-    expect(await leader.logged()).toEqual(["data/app.db.json"]);
+    expect(await leader.logged()).toEqual(["data/app.db.json", "data/node_modules/a"]);
   });
 
   it.each([
@@ -240,13 +143,13 @@ describe("no file is lost", () => {
     const { leader, follower } = await pair({ "data/config": "old" });
     follower.write("data/config", "edited");
     follower.write("data/added", "added");
-    expect(await follower.member.drain()).toBe(2);
+    expect(await follower.drain()).toBe(2);
     expect(follower.tree()).toEqual({ "data/config": "old" });
     const [set] = (await follower.member.status()).setAside;
     await expect(follower.member.publish(set, ["data/typo"])).rejects.toThrow(/has no data\/typo/);
     expect(await follower.member.publish(set, ["data/config"])).toEqual(["data/config"]);
     await follower.member.publish(set, []);
-    await leader.member.drain();
+    await leader.drain();
     expect(leader.tree()).toEqual({ "data/config": "edited", "data/added": "added" });
     expect(follower.setAside()).toContain("data/config: old");
     expect((await follower.member.status()).setAside).toEqual([]);
@@ -344,22 +247,10 @@ describe("no file is lost", () => {
     fs.chmodSync(leader.at("data/keys/key"), 0o660);
     fs.utimesSync(leader.at("data/a"), 1_000, 1_000);
     await leader.lead();
-    await leader.member.drain();
+    await leader.drain();
     await follower.follow();
     expect([leader.tree("data", true), follower.tree("data", true)]).toEqual([tree, tree]);
     expect(leader.setAside()).toEqual([]);
-  });
-
-  it("FS-5 a directory that disappears is reported, and returns at the next start", async () => {
-    const { leader } = await pair({ "uploads/a": "a" }, { listed: ["uploads"] });
-    fs.renameSync(leader.at("uploads"), leader.at("unmounted"));
-    fs.mkdirSync(leader.at("uploads"));
-    await leader.commit();
-    await leader.member.drain();
-    expect(await leader.logged()).toEqual(["uploads/a"]);
-    expect((await leader.member.status()).faults[0].cause).toMatch(/disappeared or was replaced/);
-    expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/a": "a" });
-    expect((await leader.member.status()).faults).toEqual([]);
   });
 
   it("FS-6 nothing is written through a link, or outside the listed paths", async () => {
@@ -433,56 +324,5 @@ describe("no file is lost", () => {
       reopened.close();
     }
     expect(log.sentBytes).toBe(1);
-  });
-});
-
-describe("another SQLite database", () => {
-  it("FS-9 no other process can commit in the middle of its copy", async () => {
-    const disk = new Disk(new FileLog(), { "budget.db": "" });
-    const file = disk.at("budget.db");
-    new Database(file).exec("CREATE TABLE t AS SELECT randomblob(8000000) AS v").close();
-    const write = `new (require("better-sqlite3"))(process.argv[1], { timeout: 0 }).exec("DELETE FROM t")`;
-    let errors: string | undefined;
-    const pause = async () => {
-      await nextTurn();
-      if (errors !== undefined) return;
-      // As for the event of the writer's journal.
-      expect(databaseOf(`${file}-journal`)).toBe(file);
-      errors = spawnSync(process.execPath, ["-e", write, file], { encoding: "utf8" }).stderr;
-    };
-    await readContent(file, fs.lstatSync(file), { copy: disk.at("copy"), known: [], pause });
-    expect(errors).toContain("SQLITE_BUSY");
-  });
-
-  it("FS-9 a WAL file that has outlived its database is not written beside a new one", async () => {
-    const { log, leader } = await pair({ "data/cache.db-wal": "orphaned" });
-    new Database(leader.at("data/cache.db")).exec("CREATE TABLE t (v)").close();
-    await leader.member.drain();
-    expect(Object.keys((await new Disk(log).follow()).tree())).toEqual(["data/cache.db"]);
-  });
-
-  it.each(["WAL", "DELETE"])("FS-9 in %s mode is copied as one committed state", async (mode) => {
-    const { leader, follower } = await pair();
-    const budget = new Database(leader.at("data/budget.db"));
-    onTestFinished(() => void budget.close());
-    budget.exec(`PRAGMA journal_mode = ${mode}; CREATE TABLE t (v); INSERT INTO t VALUES (1)`);
-    budget.exec("BEGIN; INSERT INTO t VALUES ('uncommitted')");
-    await leader.member.drain();
-    await follower.member.drain();
-    expect(Object.keys(follower.tree())).toEqual(["data/budget.db"]);
-    const rows = () => {
-      const copy = new Database(follower.at("data/budget.db"), { readonly: true });
-      const values = copy.prepare("SELECT v FROM t").pluck().all();
-      copy.close();
-      return values;
-    };
-    expect(rows()).toEqual([1]);
-    budget.exec("ROLLBACK; INSERT INTO t VALUES (2)");
-    await leader.member.drain();
-    await follower.member.drain();
-    expect(Object.keys(follower.tree())).toEqual(["data/budget.db"]);
-    expect(rows()).toEqual([1, 2]);
-    await leader.follow();
-    expect([...leader.setAside(), ...follower.setAside()]).toEqual([]);
   });
 });

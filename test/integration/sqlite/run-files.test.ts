@@ -124,7 +124,7 @@ it("FS-4 a commit in the finish listener of a stream waits for its file", async 
     for (const pid of [process.ppid, process.pid]) process.kill(pid, "SIGKILL");
   })`;
   await machine.run(["node", "-e", upload]).exited;
-  rmSync(machine.at("data/upload"));
+  rmSync(machine.at("data"), { recursive: true });
   const read = `${IDLE} console.log("row", db.prepare("SELECT v FROM t").pluck().get())`;
   const program = machine.run(["node", "-e", read]);
   expect([await program.exited, program.printed("row")]).toEqual([0, ["upload"]]);

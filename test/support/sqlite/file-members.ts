@@ -2,9 +2,10 @@
 
 import fs from "node:fs";
 import path from "node:path";
+import Database from "better-sqlite3";
 import { onTestFinished } from "vitest";
 import { FileMember } from "../../../pkg/files/thread/member.js";
-import { FILES_LEVEL } from "../../../pkg/sqlite/format/files.js";
+import { CUTS_LEVEL } from "../../../pkg/sqlite/format/files.js";
 import { Entries } from "../../contract/entries.js";
 import { scratchDirectory } from "./cluster.js";
 import { command, Replica } from "./replica.js";
@@ -16,9 +17,9 @@ export class FileLog {
   /** Runs before each entry is applied, and may throw or wait. */
   beforeSend = (_entry) => {};
 
-  constructor() {
+  constructor(level = CUTS_LEVEL) {
     onTestFinished(() => this.replica.destroy());
-    this.replica.apply([this.entries.level(FILES_LEVEL)]);
+    this.replica.apply([this.entries.level(level)]);
   }
 
   run(one) {
@@ -36,6 +37,15 @@ export class FileLog {
 export class Disk {
   readonly directory = fs.realpathSync(scratchDirectory());
   member: FileMember | undefined;
+  /** Why its instances were ended. */
+  readonly failures: string[] = [];
+  /** The test's thread is the application, so a suspension only counts. Other tests spawn `writers`. */
+  writers = {
+    pids: () => (this.isLeader ? [process.pid] : []),
+    suspend: () => void this.suspensions++,
+  };
+  suspensions = 0;
+  isLeader = false;
 
   constructor(
     public log: FileLog,
@@ -64,34 +74,58 @@ export class Disk {
       ...this.settings,
     };
     const send = (entry, bytes) => this.log.send(entry, bytes);
-    this.member ??= new FileMember(setup, { send, async whenReadable() {}, report() {}, log() {} });
+    const host = {
+      send,
+      async resume(pids) {
+        for (const pid of pids) process.kill(pid, "SIGCONT");
+      },
+      fail: (cause) => this.failures.push(cause),
+      async whenReadable() {},
+      report() {},
+      log(level, _event, message) {
+        if (level === "error") throw new Error(message);
+      },
+    };
+    this.member ??= new FileMember(setup, host, this.writers);
     return this.member;
   }
 
   /** Prepares an instance, as the leader does. */
   async lead(): Promise<this> {
     const member = this.open();
+    this.isLeader = false;
     const roots = await member.newRoots();
     if (roots.length > 0) {
       await member.seed(roots, 1);
       await member.markSeeded(roots, 1);
     }
     await member.start(1);
+    this.isLeader = true;
     return this;
   }
 
   async follow(): Promise<this> {
+    this.isLeader = false;
     await this.open().idle();
-    await this.open().drain();
+    await this.drain();
     return this;
   }
 
-  commit(): Promise<void> {
-    return this.open().barrier([process.pid]);
+  drain(): Promise<number> {
+    return this.open().drain({ scans: true });
   }
 
-  stop(): void {
-    this.member?.close();
+  commit(): Promise<void> {
+    return this.open().barrier("commit");
+  }
+
+  /** Stops the node without a last cut. */
+  kill(): void {
+    this.stop(true);
+  }
+
+  stop(hasInstance = false): void {
+    this.member?.close(hasInstance);
     this.member = undefined;
   }
 
@@ -118,4 +152,21 @@ export class Disk {
       .map((one) => this.tree(`${name}/${one}`, withAttributes));
     return Object.assign(withAttributes ? { [name]: `directory ${stats.mode}` } : {}, ...below);
   }
+}
+
+export async function pair(files = {}, settings = {}, level = CUTS_LEVEL) {
+  const log = new FileLog(level);
+  const leader = await new Disk(log, files, settings).lead();
+  return { log, leader, follower: await new Disk(log, {}, settings).follow() };
+}
+
+/** Makes the stopped member's record that of another boot. */
+export function reboot(disk: Disk, boot = {}): void {
+  const record = new Database(disk.at("data/app.db.nornic/replicated-files/record.db"));
+  const last = JSON.parse(
+    record.prepare("SELECT value FROM state WHERE name = 'boot'").get().value,
+  );
+  const value = JSON.stringify({ ...last, id: "earlier", ...boot });
+  record.prepare("UPDATE state SET value = ? WHERE name = 'boot'").run(value);
+  record.close();
 }

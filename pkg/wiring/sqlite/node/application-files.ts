@@ -3,14 +3,13 @@
 import { localSocket } from "../../../data-dir/layout.js";
 import { ListedPaths } from "../../../files/listed-paths.js";
 import { type OutputDeps, OutputService } from "../../../files/node/output-service.js";
-import type { FileService } from "../../../files/node/service.js";
+import type { FileInstance, FileService } from "../../../files/node/service.js";
 import type { UnlistedFiles } from "../../../files/node/unlisted.js";
 import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
 import { stateProblemsOf } from "../../../replication/client/state-problems.js";
 import { LEVEL_NEWEST } from "../../../replication/ports/format-level.js";
 import type { Logger } from "../../../runtime/index.js";
-import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
@@ -20,7 +19,6 @@ import { reportUnlistedFiles } from "./unlisted-files.js";
 interface NodeDeps {
   readonly node: SqliteNode;
   readonly machine: SqliteMachine;
-  readonly clients: LocalClients;
   /** The database is set up. */
   readonly ready: Promise<void>;
   readonly outputLinks: HostedNode["outputLinks"];
@@ -74,7 +72,7 @@ export class ApplicationFiles {
 
   /** @throws ReplicationError `INVALID` if another member has a listed path */
   static async open(
-    { node, machine, clients, ready, outputLinks }: NodeDeps,
+    { node, machine, ready, outputLinks }: NodeDeps,
     { files: settings, config, isFilesAsync }: ApplicationSettings,
     logger: Logger,
     canList: boolean,
@@ -85,7 +83,6 @@ export class ApplicationFiles {
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
     const { FileService } = await import("../../../files/node/service.js");
     const { sender } = node.connectionDeps;
-    const pids = (): number[] => clients.list().map(({ pid }) => pid);
     const service = await FileService.open({
       settings,
       replicator,
@@ -93,7 +90,6 @@ export class ApplicationFiles {
       sender,
       floor: node.floor,
       logger,
-      pids,
     });
     ready.then(
       () => service.start(),
@@ -102,7 +98,7 @@ export class ApplicationFiles {
     const files = new ApplicationFiles(replicator, unlisted, service);
     if (isFilesAsync) return files;
     files.#outputDeps = {
-      files: { barrier: () => service.barrier(), stage: async () => {} },
+      files: service,
       paths: new ListedPaths(settings),
       replicator,
       socketFile: localSocket(config),
@@ -125,10 +121,13 @@ export class ApplicationFiles {
     if (term !== undefined) await this.service?.prepare(term, signal);
   }
 
-  /** @returns variables for the instance's processes */
-  onInstanceStarted(): Record<string, string> {
-    this.service?.onInstanceStarted();
+  /** @returns variables for the next instance's processes */
+  watchUnlisted(): Record<string, string> {
     return this.#unlisted.watch();
+  }
+
+  onInstanceStarted(instance: FileInstance): void {
+    this.service?.onInstanceStarted(instance);
   }
 
   moveObstacle(): Promise<string | undefined> {

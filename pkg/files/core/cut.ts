@@ -1,0 +1,167 @@
+/**
+ * Decides what a cut reads, when its readings are one moment of the disk, and which of them it holds.
+ * The caller passes the barrier before each step, and reports the paths that had an event since the last.
+ */
+
+import { invariant } from "../../base/index.js";
+import { FILE_RULES, type FileRules } from "./rules.js";
+import type { Reading } from "./view.js";
+
+/** Readings with the instance running, and then with it suspended. */
+const ROUNDS_MAX = 3;
+
+/**
+ * - `new`: nothing has been read.
+ * - `reading`: the last round ran beside the instance.
+ * - `suspending`: the instance is being suspended for the next round.
+ * - `suspended`: the last round ran without it.
+ * - `stable`: the readings are one moment.
+ */
+type CutPhase = "new" | "reading" | "suspending" | "suspended" | "stable";
+
+export interface Cut<R extends Reading = Reading> {
+  phase: CutPhase;
+  /** The caller adds or deletes one for each path of a `read` step. */
+  readonly readings: Map<string, R>;
+  /** The paths whose change no reading has. Those of a stable cut belong to the next one. */
+  readonly unread: Set<string>;
+  /** Open files that may not come later, because the cut takes away their former name. */
+  readonly awaited: Set<string>;
+  /** The files that an outside process keeps changing. It outlasts the cut. */
+  readonly restless: Set<string>;
+  /** The last path of the last round. */
+  last: string | undefined;
+  rounds: number;
+  suspensions: number;
+  /** The files that have changed during every suspension. */
+  suspects: readonly string[] | undefined;
+}
+
+export type CutStep =
+  | { readonly kind: "read"; readonly paths: readonly string[] }
+  | { readonly kind: "suspend" | "stable" };
+
+export interface CutInput {
+  readonly changed: ReadonlySet<string>;
+  /** The last round took so long that another one beside the instance shortens the suspension. */
+  readonly wasLong: boolean;
+  /** Whether the next reading of this path can follow its WAL file. */
+  canFollow(path: string): boolean;
+}
+
+export function newCut<R extends Reading>(
+  pending: Iterable<string>,
+  restless: Set<string>,
+): Cut<R> {
+  return {
+    phase: "new",
+    readings: new Map(),
+    unread: new Set(pending),
+    awaited: new Set(),
+    restless,
+    last: undefined,
+    rounds: 0,
+    suspensions: 0,
+    suspects: undefined,
+  };
+}
+
+/** A database, for its side files. Any other path is its own unit. */
+export const unitOf = (path: string): string => path.replace(/(?<=[^/])-(wal|shm|journal)$/, "");
+const followedOf = (path: string): string => path.replace(/(?<=[^/])-(wal|shm)$/, "");
+
+export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES): CutStep {
+  const { phase, readings, unread, restless } = cut;
+  invariant(phase !== "stable", "a stable cut takes no step");
+  for (const path of input.changed) unread.add(path);
+  if (phase === "new") return unread.size === 0 ? finish(cut) : read(cut, "reading", input);
+  if (phase === "suspending") return read(cut, "suspended", input);
+  for (const [path, { isTorn }] of readings) if (isTorn) unread.add(path);
+  if (awaitRenamed(cut, rules)) return read(cut, phase, input);
+  const disturbing = [...unread].filter(
+    (path) => readings.get(path)?.kind !== "deferred" && !restless.has(unitOf(path)),
+  );
+  const units = new Set(disturbing.map(followedOf));
+  const followed = cut.last !== undefined && readings.get(cut.last)?.isFollowed ? cut.last : "";
+  if (rules.isOneMoment(units, followed)) return finish(cut);
+  const mayFollow = units.size === 1 && [...units].every(input.canFollow);
+  if (phase === "reading" && cut.rounds < ROUNDS_MAX && (input.wasLong || mayFollow))
+    return read(cut, phase, input);
+  if (phase === "suspended") {
+    const now = new Set(disturbing.map(unitOf));
+    cut.suspects = (cut.suspects ?? [...now]).filter((unit) => now.has(unit));
+  }
+  if (cut.suspensions === ROUNDS_MAX) {
+    for (const unit of cut.suspects ?? []) restless.add(unit);
+    return finish(cut);
+  }
+  cut.suspensions += 1;
+  cut.phase = "suspending";
+  return { kind: "suspend" };
+}
+
+/** A followed database comes last, so that it has every commit that precedes another reading. */
+function read(cut: Cut, phase: CutPhase, { canFollow }: CutInput): CutStep {
+  // A file may have been closed, or have become readable, without an event.
+  for (const [path, { kind }] of cut.readings) if (kind !== "read") cut.unread.add(path);
+  const sorted = [...cut.unread].sort();
+  const isLate = (path: string): boolean => canFollow(followedOf(path));
+  const paths = [...sorted.filter((path) => !isLate(path)), ...sorted.filter(isLate)];
+  cut.unread.clear();
+  cut.phase = phase;
+  cut.rounds += 1;
+  cut.last = followedOf(paths.at(-1) ?? "");
+  return { kind: "read", paths };
+}
+
+/** @returns whether a deferred file has turned out to be one that the log has under another name */
+function awaitRenamed({ readings, awaited }: Cut, rules: FileRules): boolean {
+  const before = awaited.size;
+  let released: Set<number | undefined> | undefined;
+  for (const [path, { kind, inode }] of readings) {
+    if (kind !== "deferred") continue;
+    released ??= new Set([...readings.values()].map((one) => one.releasedInode));
+    if (rules.keepsContent(inode, released)) awaited.add(path);
+  }
+  return awaited.size > before;
+}
+
+/** A reading that an event has followed is no state of the disk, unless it has followed a WAL file. */
+function finish(cut: Cut): CutStep {
+  const { readings, unread, restless } = cut;
+  const isSound = (path: string): boolean => {
+    const reading = readings.get(followedOf(path));
+    return reading?.isFollowed === true || reading?.kind === "deferred";
+  };
+  const unsettled = new Set([...unread].filter((path) => !isSound(path)).map(unitOf));
+  for (const [path, reading] of unsettled.size + restless.size > 0 ? readings : []) {
+    if (unsettled.has(unitOf(path))) readings.set(path, { ...reading, kind: "deferred" });
+    else restless.delete(unitOf(path));
+  }
+  cut.phase = "stable";
+  return { kind: "stable" };
+}
+
+/**
+ * The readings that a stable cut logs. Content keeps its former name while its new one is not logged.
+ * @param unloggedInodes - of the files that earlier cuts could not log
+ */
+export function heldBy<R extends Reading>(
+  { phase, readings }: Cut<R>,
+  unloggedInodes: Iterable<number | undefined>,
+  rules: FileRules = FILE_RULES,
+): R[] {
+  invariant(phase === "stable", "only a stable cut is logged");
+  const all = [...readings.values()];
+  const unlogged = new Set(unloggedInodes);
+  for (const { kind, inode } of all) if (kind !== "read") unlogged.add(inode);
+  let held = all.filter(({ kind }) => kind === "read");
+  // In a chain of renames, each name that stays keeps the next one too.
+  for (;;) {
+    const stays = (one: R): boolean => rules.keepsContent(one.releasedInode, unlogged);
+    const staying = held.filter(stays);
+    if (staying.length === 0) return held;
+    held = held.filter((one) => !stays(one));
+    for (const { inode } of staying) unlogged.add(inode);
+  }
+}

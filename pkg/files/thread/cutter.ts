@@ -1,0 +1,295 @@
+/** Performs the steps of a cut, and logs what it holds. */
+
+import { invariant } from "../../base/index.js";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { nextTurn, systemClock } from "../../runtime/node/time.js";
+import type { LoggedFile } from "../../sqlite/file/file-tables.js";
+import {
+  chunksOf,
+  type FileContent,
+  type FilesEntry,
+  isRegular,
+} from "../../sqlite/format/files.js";
+import { type Cut, heldBy, newCut, stepCut } from "../core/cut.js";
+import { type Growth, pastLimits } from "../core/growth.js";
+import { ChangedMeanwhile, isPaged, type Pause } from "../disk/read-disk.js";
+import { belongsToDatabase } from "../disk/side-files.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { MemberDeps } from "./deps.js";
+import { LostDirectory, type Place, statPlace } from "./directories.js";
+import { partsOf, wholeOf } from "./patches.js";
+import { PathReader, type PathReading, type ReadContext } from "./path-reader.js";
+import { Publisher, type Sending } from "./publisher.js";
+import { Superseded } from "./replica-access.js";
+import { Spool } from "./spool.js";
+import type { Stager } from "./stager.js";
+
+/** A round of reading that takes longer is repeated beside the instance. */
+const LONG_ROUND_MS = 50;
+const WORK_MS_PER_PAUSE = 5;
+
+export interface CutRequest extends Pick<ReadContext, "waitedMs"> {
+  readonly pending: Iterable<string>;
+  placeAt(file: string): Place | undefined;
+  /** Passes the barrier. @returns the paths that have changed since the last call */
+  changes(readings: ReadContext["readings"], pause: Pause): Promise<ReadonlySet<string>>;
+  /** Sees the stable cut before anything of it takes effect. @returns false to drop it */
+  accepts(cut: Cut<PathReading>): boolean;
+  readonly extra?: Pick<FilesEntry, "seeded" | "sweeps"> | undefined;
+}
+
+export interface TakenCut {
+  readonly cut: Cut<PathReading>;
+  /** What it has held, each with the log's version, which is now that content. */
+  readonly logged: readonly (readonly [PathReading, LoggedFile | undefined])[];
+}
+
+interface Attempt extends ReadContext {
+  readonly request: CutRequest;
+  readonly cut: Cut<PathReading>;
+  readonly growths: Map<string, Growth>;
+}
+
+export class Cutter {
+  readonly reader: PathReader;
+  readonly restless = new Set<string>();
+  /** The log may have chunks that were sent for a reading which a later one has replaced. */
+  mayHaveGarbage = false;
+  #suspension: { readonly pids: Set<number>; readonly sinceMs: number } | undefined;
+  readonly #deps: MemberDeps;
+  readonly #sending: Sending;
+  readonly #stager: Stager | undefined;
+  #number = 0;
+  #pausedMs = 0;
+
+  /** @param stager - only beside an instance, which has open files and can be suspended */
+  constructor(deps: MemberDeps, sending: Sending, stager?: Stager) {
+    this.#deps = deps;
+    this.#sending = sending;
+    this.#stager = stager;
+    this.reader = new PathReader(deps, stager);
+  }
+
+  get isSuspending(): boolean {
+    return this.#suspension !== undefined;
+  }
+
+  /**
+   * @returns undefined if the request has dropped it
+   * @throws Superseded; LostDirectory; ReplicationError `OVERLOADED` if the disk is full
+   */
+  async take(request: CutRequest): Promise<TakenCut | undefined> {
+    const { replica, directory, faults, progress } = this.#deps;
+    const cut = newCut<PathReading>(request.pending, this.restless);
+    const spool = new Spool(directory);
+    const attempt: Attempt = {
+      request,
+      cut,
+      spool,
+      growths: new Map(),
+      readings: cut.readings,
+      hasPatches: replica.hasCuts,
+      pause: () => this.#pause(spool),
+      waitedMs: (file) => (cut.awaited.has(file) ? undefined : request.waitedMs(file)),
+    };
+    try {
+      await this.#stabilize(attempt).finally(() => this.#resume());
+      if (!request.accepts(cut)) return undefined;
+      const unlogged = [...faults].flatMap(([file, { inode }]) =>
+        cut.readings.has(file) ? [] : inode,
+      );
+      return { cut, logged: await this.#log(attempt, heldBy(cut, unlogged)) };
+    } finally {
+      progress.transfer = null;
+      spool.close();
+    }
+  }
+
+  async #stabilize(attempt: Attempt): Promise<void> {
+    const { request, cut, readings, pause } = attempt;
+    const canFollow = (file: string): boolean =>
+      (readings.get(file)?.trail ?? this.reader.trails.get(file))?.cursor !== undefined;
+    for (let wasLong = false; ; ) {
+      const changed = await request.changes(readings, pause);
+      const step = stepCut(cut, { changed, wasLong, canFollow });
+      const startMs = systemClock.monotonicMs();
+      if (step.kind === "stable") return;
+      if (step.kind === "read") await this.#read(attempt, step.paths);
+      else if (this.#stager !== undefined) {
+        this.#suspension ??= { pids: new Set(), sinceMs: startMs };
+        this.#deps.writers.suspend(this.#suspension.pids, cut.suspensions > 1);
+      }
+      wasLong = systemClock.monotonicMs() - startMs > LONG_ROUND_MS;
+    }
+  }
+
+  async #resume(): Promise<void> {
+    const { host, progress } = this.#deps;
+    if (this.#suspension === undefined) return;
+    const { pids, sinceMs } = this.#suspension;
+    this.#suspension = undefined;
+    await host.resume([...pids]);
+    const ms = Math.ceil(systemClock.monotonicMs() - sinceMs);
+    progress.longestSuspensionMs = Math.max(progress.longestSuspensionMs, ms);
+  }
+
+  /** A transfer never runs while the instance is suspended. */
+  async #pause(spool: Spool): Promise<void> {
+    if (!this.isSuspending && spool.chunkBytes >= FILE_LIMITS.unsentBytesMax) {
+      const publisher = new Publisher(this.#deps, this.#sending);
+      this.mayHaveGarbage = true;
+      for (const [hash, bytes] of spool.chunks) await publisher.addChunk(hash, spool.get(bytes));
+      await publisher.finish();
+      spool.dropChunks();
+    }
+    if (systemClock.monotonicMs() - this.#pausedMs < WORK_MS_PER_PAUSE) return;
+    await nextTurn();
+    this.#pausedMs = systemClock.monotonicMs();
+    this.#sending.signal.throwIfAborted();
+  }
+
+  async #read(attempt: Attempt, paths: readonly string[]): Promise<void> {
+    const { request, cut, pause } = attempt;
+    this.#pausedMs = systemClock.monotonicMs();
+    this.reader.openFiles.expire();
+    const refused = await this.#checkLimits(attempt, paths);
+    const directories = new Set<string>();
+    const files = new Set([...refused.keys(), ...paths]);
+    const readOne = async (file: string): Promise<void> => {
+      const at = request.placeAt(file);
+      if (at === undefined) return;
+      let stats: ReturnType<typeof statPlace>;
+      try {
+        stats = statPlace(at, directories);
+        const limit = refused.get(file);
+        if (limit !== undefined) throw new Error(limitText(limit));
+        cut.readings.set(file, await this.reader.read(at, stats, attempt));
+      } catch (error) {
+        const isOfCut = error instanceof Superseded || error instanceof LostDirectory;
+        if (isOfCut || isDiskRefusal(error) || this.#sending.signal.aborted) throw error;
+        const blank = this.reader.blank(at, stats);
+        const failed = { ...blank, kind: "failed", error: error as Error } as const;
+        const isTorn = error instanceof ChangedMeanwhile;
+        cut.readings.set(file, isTorn ? { ...blank, isTorn } : failed);
+      }
+      // Whether a WAL file is applied or logged depends on its database.
+      const wal = `${file}-wal`;
+      if (files.has(wal) || !(isPaged(stats) || this.reader.trails.get(file)?.cursor)) return;
+      if (!SIDE_NAME.test(file)) await readOne(wal);
+    };
+    for (const file of files) {
+      await readOne(file);
+      await pause();
+    }
+  }
+
+  /** Before anything is read, so that a file past a limit costs nothing. */
+  async #checkLimits(
+    { request, growths, pause }: Attempt,
+    paths: readonly string[],
+  ): Promise<Map<string, "count" | "bytes">> {
+    const { replica, faults } = this.#deps;
+    const directories = new Set<string>();
+    for (const file of paths) {
+      const at = request.placeAt(file);
+      const before = at && replica.files.get(at)?.content;
+      growths.delete(file);
+      try {
+        const stats = at && statPlace(at, directories);
+        const count = Number(stats?.isDirectory() === false) - Number(isCounted(before));
+        const bytes = (stats?.isFile() ? stats.size : 0) - (before?.size ?? 0);
+        const isDatabase = (): boolean =>
+          (before !== undefined || SIDE_NAME.test(file)) && belongsToDatabase(file);
+        if (count || bytes)
+          growths.set(file, { count, bytes, isDatabase, isExcused: faults.has(file) });
+      } catch {
+        // Its reading fails.
+      }
+      await pause();
+    }
+    const { count, bytes } = replica.files.totals();
+    const { filesMax, totalBytesMax } = FILE_LIMITS;
+    return pastLimits(growths, { count: filesMax - count, bytes: totalBytesMax - bytes });
+  }
+
+  /** Below level 14 a cut of several entries is not atomic, so new names go first, and deletions last. */
+  async #log(attempt: Attempt, held: readonly PathReading[]): Promise<TakenCut["logged"]> {
+    const { replica } = this.#deps;
+    const { source, signal } = this.#sending;
+    invariant(!this.isSuspending, "nothing is sent while the instance is suspended");
+    signal.throwIfAborted();
+    this.#number += 1;
+    const number = attempt.hasPatches ? this.#number : undefined;
+    const publisher = new Publisher(this.#deps, this.#sending, number);
+    const rankOf = ({ content, releasedInode }: PathReading): number =>
+      content === undefined ? 2 : Number(releasedInode !== undefined);
+    const sent = new Set<PathReading>();
+    for (const reading of held.toSorted((a, b) => rankOf(a) - rankOf(b)))
+      if (await this.#add(attempt, publisher, reading)) sent.add(reading);
+    await publisher.finish(attempt.request.extra);
+    return held.map((reading) => {
+      const logged = replica.files.get(reading.at);
+      const isOwn = logged?.source === source && logged.index > reading.base;
+      if (sent.has(reading) ? !isOwn : (logged?.index ?? 0) !== reading.base)
+        throw new Superseded(`the log has refused a change of ${reading.at.file}`);
+      return [reading, logged];
+    });
+  }
+
+  /** @returns false if the log has that content */
+  async #add(
+    { spool, hasPatches }: Attempt,
+    to: Publisher,
+    reading: PathReading,
+  ): Promise<boolean> {
+    const { at, base, edits } = reading;
+    invariant(reading.kind === "read" && !reading.isTorn, "a cut holds only sound readings");
+    const { files } = this.#deps.replica;
+    const logged = files.get(at);
+    if ((logged?.index ?? 0) !== base) throw new Superseded(`${at.file} has another version`);
+    const before = isRegular(logged?.content) ? logged.content : undefined;
+    const whole = edits && reading.content && wholeOf(reading.content, edits, before, hasPatches);
+    const content = whole ?? reading.content;
+    const change = { root: at.root, path: at.path, base };
+    const addChunks = async (hashes: Iterable<string>): Promise<void> => {
+      for (const hash of hashes) {
+        const bytes = spool.chunks.get(hash);
+        if (bytes !== undefined) await to.addChunk(hash, spool.get(bytes));
+      }
+    };
+    if (content === undefined || edits === undefined || whole !== undefined) {
+      if (isSame(content, logged?.content)) return false;
+      await addChunks(chunksOf(content));
+      await to.add({ ...change, content: content ?? null });
+      return true;
+    }
+    await addChunks(edits.chunks.values());
+    const { replica } = this.#deps;
+    const parts = partsOf({ replica, spool, sums: this.#stager?.sums }, content, edits, before);
+    let isSent = false;
+    for (const { patch, bytes, digest } of parts) {
+      const isEmpty = patch.chunks.length + patch.ranges.length === 0;
+      if (!isSent && isEmpty && isSame({ ...content, digest }, before)) break;
+      await to.add({ ...change, content: { ...content, digest }, patch }, bytes);
+      isSent = true;
+    }
+    return isSent;
+  }
+}
+
+const SIDE_NAME = /-(wal|shm|journal)$/;
+
+const isCounted = (content: FileContent | undefined): boolean =>
+  content !== undefined && content.kind !== "directory";
+
+function isSame(a: FileContent | undefined, b: FileContent | undefined): boolean {
+  const fields = ["kind", "mode", "mtimeMs", "size", "data", "digest"] as const;
+  return fields.every((field) => a?.[field] === b?.[field]);
+}
+
+function limitText(limit: "count" | "bytes"): string {
+  const { filesMax, totalBytesMax } = FILE_LIMITS;
+  return limit === "count"
+    ? `the limit of ${filesMax.toLocaleString("en-US")} files is reached`
+    : `the files would exceed the limit of ${totalBytesMax / 2 ** 30} GiB`;
+}

@@ -1,0 +1,34 @@
+import type { SetAside } from "../disk/set-aside.js";
+import type { Fault, FilesHost, Transfer } from "../protocol.js";
+import type { Directories } from "./directories.js";
+import type { PowerLoss } from "./power-loss.js";
+import type { FileRecord } from "./record.js";
+import type { ReplicaAccess } from "./replica-access.js";
+import type { Writers } from "./writers.js";
+
+/** What outlasts the phases of a member. */
+export interface MemberDeps {
+  readonly host: FilesHost;
+  readonly directories: Directories;
+  readonly replica: ReplicaAccess;
+  readonly record: FileRecord;
+  readonly powerLoss: PowerLoss;
+  readonly setAside: SetAside;
+  readonly writers: Pick<Writers, "pids" | "suspend">;
+  /** By the path on the disk. `inode` is that of a file that the log lacks. */
+  readonly faults: Map<string, Fault & { readonly inode?: number | undefined }>;
+  readonly progress: { transfer: Transfer | null; longestSuspensionMs: number };
+  /** The node's own, on the volume of the log. */
+  readonly directory: string;
+  /** The free disk space below which the node refuses writes. */
+  readonly reserveBytes: number;
+}
+
+/** One stay in a phase. */
+export interface Stay {
+  /** The sender of its entries. */
+  readonly source: string;
+  /** Only this node, as the leader of that term, may append them. */
+  readonly term: number | undefined;
+  readonly signal: AbortSignal;
+}

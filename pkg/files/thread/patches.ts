@@ -1,0 +1,139 @@
+/** Turns what a cut has read of a file into changes against its logged version. */
+
+import {
+  chunkAt,
+  FILE_BLOCK_BYTES,
+  FILE_CHUNK_BYTES,
+  type FileContent,
+  type FilePatch,
+} from "../../sqlite/format/files.js";
+import { chunkCount, sumOf } from "../disk/file-image.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { ReplicaAccess } from "./replica-access.js";
+import type { Spool, Spooled } from "./spool.js";
+
+/** A range costs about this much in an entry, so a shorter gap is sent too. */
+const GAP_BYTES = 16;
+
+/** How a file differs from its logged version. */
+export interface Edits {
+  readonly chunks: Map<number, string>;
+  /** By their offset, and on top of the chunks. Each lies within one block. */
+  readonly writes: Map<number, Spooled>;
+}
+
+/** Where `after` differs from `before`, or goes beyond it. */
+export function rangesOf(before: Buffer, after: Buffer): [start: number, end: number][] {
+  const ranges: [number, number][] = [];
+  if (after.equals(before)) return ranges;
+  const common = Math.min(before.length, after.length);
+  let last: [number, number] | undefined;
+  for (let at = 0; at < after.length; at += 1) {
+    if (at < common && before[at] === after[at]) continue;
+    if (last === undefined || at - last[1] > GAP_BYTES) {
+      last = [at, at];
+      ranges.push(last);
+    }
+    last[1] = at + 1;
+  }
+  return ranges;
+}
+
+/** @returns undefined if the content must be, or is better, sent as a patch */
+export function wholeOf(
+  content: FileContent,
+  { chunks, writes }: Edits,
+  before: FileContent | undefined,
+  hasPatches: boolean,
+): FileContent | undefined {
+  const count = chunkCount(content.size);
+  const isUntouched = chunks.size === 0 && before?.size === content.size;
+  const keepsChunks = before?.digest === undefined && (isUntouched || !hasPatches);
+  if (writes.size > 0 || (chunks.size < count && !keepsChunks)) return undefined;
+  const hashAt = (_: unknown, at: number): string | undefined =>
+    chunks.get(at) ?? (before && chunkAt(before, at));
+  return { ...content, data: Array.from({ length: count }, hashAt).join("") };
+}
+
+export interface PatchDeps {
+  readonly replica: ReplicaAccess;
+  readonly spool: Spool;
+  /** See `Stager.sums`. */
+  readonly sums: ReadonlyMap<string, bigint> | undefined;
+}
+
+/** As much of a patch as fits an entry. Only the digest of the last one is that of the file. */
+export interface PatchPart {
+  readonly patch: FilePatch;
+  readonly bytes: readonly Buffer[];
+  readonly digest: string;
+}
+
+export function* partsOf(
+  deps: PatchDeps,
+  { size }: FileContent,
+  { chunks, writes }: Edits,
+  before: FileContent | undefined,
+): Iterable<PatchPart> {
+  const { replica, spool } = deps;
+  const byBlock = new Map<number, [start: number, bytes: Spooled][]>();
+  for (const [offset, bytes] of writes) {
+    const block = Math.floor(offset / FILE_BLOCK_BYTES);
+    byBlock.set(block, [...(byBlock.get(block) ?? []), [offset % FILE_BLOCK_BYTES, bytes]]);
+  }
+  let sum = sumWithChunks(deps, size, chunks, before);
+  let part = { chunks: [...chunks], ranges: [] as [number, number][], bytes: [] as Buffer[] };
+  let partBytes = 0;
+  const finish = (): PatchPart => {
+    const { bytes, ...patch } = part;
+    [part, partBytes] = [{ chunks: [], ranges: [], bytes: [] }, 0];
+    return { patch, bytes, digest: sum.toString(16) };
+  };
+  for (const [block, written] of byBlock) {
+    if (partBytes >= FILE_LIMITS.entryBytesMax) yield finish();
+    const offset = block * FILE_BLOCK_BYTES;
+    const hash = chunks.get(Math.floor(offset / FILE_CHUNK_BYTES));
+    const start = offset % FILE_CHUNK_BYTES;
+    const old =
+      hash === undefined
+        ? ((before && replica.files.readBlock(before, block)) ?? Buffer.alloc(0))
+        : chunkOf(deps, hash).subarray(start, start + FILE_BLOCK_BYTES);
+    const now = Buffer.concat([old], Math.min(size - offset, FILE_BLOCK_BYTES));
+    for (const [at, bytes] of written) spool.get(bytes).copy(now, at);
+    const ranges = rangesOf(old, now);
+    if (ranges.length > 0) sum ^= sumOf(old, offset) ^ sumOf(now, offset);
+    for (const [from, to] of ranges) {
+      part.ranges.push([offset + from, to - from]);
+      part.bytes.push(now.subarray(from, to));
+      partBytes += to - from + GAP_BYTES;
+    }
+  }
+  yield finish();
+}
+
+function chunkOf({ replica, spool }: PatchDeps, hash: string): Buffer {
+  const spooled = spool.chunks.get(hash);
+  // The log refuses the cut if it has dropped the chunk.
+  return spooled ? spool.get(spooled) : (replica.files.chunk(hash) ?? Buffer.alloc(0));
+}
+
+/** The digest before the writes. A whole version has none, so its first patch reads it once. */
+function sumWithChunks(
+  deps: PatchDeps,
+  size: number,
+  chunks: Edits["chunks"],
+  before: FileContent | undefined,
+): bigint {
+  const sumAt = (number: number, hash: string | undefined, read: () => Buffer): bigint =>
+    deps.sums?.get(`${number} ${hash}`) ?? sumOf(read(), number * FILE_CHUNK_BYTES);
+  let sum = BigInt(`0x${before?.digest ?? 0}`);
+  for (let number = 0; before && number < chunkCount(before.size); number += 1) {
+    const isKept = number < chunkCount(size) && !chunks.has(number);
+    if (isKept === (before.digest === undefined))
+      sum ^= sumAt(number, chunkAt(before, number), () =>
+        deps.replica.files.readChunk(before, number),
+      );
+  }
+  for (const [number, hash] of chunks) sum ^= sumAt(number, hash, () => chunkOf(deps, hash));
+  return sum;
+}

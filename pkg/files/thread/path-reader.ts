@@ -1,0 +1,201 @@
+/** Gives a cut its reading of one path. */
+
+import { accessSync, constants, type Stats } from "node:fs";
+import path from "node:path";
+import { systemClock } from "../../runtime/node/time.js";
+import type { LoggedFile } from "../../sqlite/file/file-tables.js";
+import {
+  FILE_CHUNK_BYTES,
+  type FileContent,
+  isRegular,
+  nameOf,
+} from "../../sqlite/format/files.js";
+import { unitOf } from "../core/cut.js";
+import type { Reading } from "../core/view.js";
+import { describe, FileImage } from "../disk/file-image.js";
+import { isPaged, type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
+import {
+  belongsToDatabase,
+  hasHotJournal,
+  hasRollbackJournal,
+  hasSqliteHeader,
+  isApplied,
+  isJournal,
+} from "../disk/side-files.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { MemberDeps } from "./deps.js";
+import { LostDirectory, type Place } from "./directories.js";
+import {
+  compareFile,
+  type FileRead,
+  type FileState,
+  followWal,
+  type Trail,
+} from "./file-reader.js";
+import { type OpenFile, OpenFiles } from "./open-files.js";
+import { type Edits, wholeOf } from "./patches.js";
+import { inodeOf } from "./record.js";
+import type { Spool } from "./spool.js";
+import type { Stager } from "./stager.js";
+
+export interface PathReading extends Reading {
+  readonly at: Place;
+  /** The index of the logged version against which it was read. */
+  readonly base: number;
+  /** Undefined for a deletion. With `edits`, it lacks its `data`. */
+  readonly content: FileContent | undefined;
+  readonly edits?: Edits;
+  readonly trail?: Trail | undefined;
+  readonly stamp: Stamp;
+  readonly error?: Error;
+}
+
+export interface ReadContext {
+  readonly readings: ReadonlyMap<string, PathReading>;
+  /** From format level 14. */
+  readonly hasPatches: boolean;
+  readonly spool: Spool;
+  readonly pause: Pause;
+  /** For how long the change has waited; undefined if it may not come later. */
+  waitedMs(file: string): number | undefined;
+}
+
+export class PathReader {
+  /** Of the logged versions, each with that version's index. */
+  readonly trails = new Map<string, Trail & { readonly index: number }>();
+  readonly openFiles: OpenFiles;
+  readonly #deps: MemberDeps;
+  readonly #stager: Stager | undefined;
+
+  constructor(deps: MemberDeps, stager: Stager | undefined) {
+    this.#deps = deps;
+    this.#stager = stager;
+    this.openFiles = new OpenFiles(() => deps.writers.pids());
+  }
+
+  /** A reading that has found nothing yet. */
+  blank(
+    at: Place,
+    stats: Stats | undefined,
+    logged = this.#deps.replica.files.get(at),
+  ): PathReading {
+    const known = isRegular(logged?.content) ? inodeOf(this.#deps.record.get(at)) : undefined;
+    const inode = stats?.isFile() ? stats.ino : undefined;
+    return {
+      at,
+      kind: "read",
+      isTorn: false,
+      isFollowed: false,
+      inode,
+      releasedInode: known === inode ? undefined : known,
+      base: logged?.index ?? 0,
+      content: undefined,
+      stamp: stampOf(at.file, stats),
+    };
+  }
+
+  /** @throws ChangedMeanwhile; LostDirectory; Error if the path is unreadable */
+  async read(at: Place, stats: Stats | undefined, context: ReadContext): Promise<PathReading> {
+    const { replica, record } = this.#deps;
+    const logged = replica.files.get(at);
+    const blank = this.blank(at, stats, logged);
+    if (stats === undefined || isOmitted(at, stats, context)) return blank;
+    if (!stats.isFile()) return { ...blank, content: this.#describeOther(at, stats, logged) };
+    const kept = this.trails.get(at.file);
+    const trail = kept?.index === blank.base && kept.inode === stats.ino ? kept : undefined;
+    const recorded = record.get(at);
+    if (recorded?.stamp === blank.stamp.text && recorded.index === blank.base)
+      return { ...blank, content: logged?.content, trail };
+    const before = isRegular(logged?.content) ? logged.content : undefined;
+    const { content, edits, base, trail: newer } = context.readings.get(at.file) ?? {};
+    const prior: FileState | undefined =
+      content && edits && base === blank.base && newer?.inode === stats.ino
+        ? { content, edits, trail: newer }
+        : before &&
+          trail && { content: before, edits: { chunks: new Map(), writes: new Map() }, trail };
+    return FileImage.use(at.file, async (image) => {
+      const read = { ...context, at, image, logged: before, prior };
+      const followed = followWal(read);
+      if (followed !== undefined) return { ...blank, ...followed, isFollowed: true };
+      const isSameFile = inodeOf(recorded) === stats.ino;
+      const mayDefer = logged?.content?.kind !== "directory";
+      const waitedMs = mayDefer ? context.waitedMs(at.file) : undefined;
+      return this.#compare(blank, read, isSameFile ? (before?.size ?? 0) : 0, waitedMs);
+    });
+  }
+
+  /** @param loggedBytes - of this inode under this name */
+  async #compare(
+    blank: PathReading,
+    read: FileRead,
+    loggedBytes: number,
+    waitedMs: number | undefined,
+  ): Promise<PathReading> {
+    const { at, image, logged, hasPatches } = read;
+    const { stats } = image;
+    const { openBehindBytesMax, deferMs } = FILE_LIMITS;
+    const isLarge = stats.size > (loggedBytes > 0 ? FILE_CHUNK_BYTES : openBehindBytesMax);
+    const open =
+      (isLarge || !hasPatches) && this.#stager ? this.openFiles.find(at.file) : undefined;
+    const appender = appenderOf(open, stats, loggedBytes);
+    const behindBytes = stats.size - Math.max(loggedBytes, this.#stager?.bytesOf(stats) ?? 0);
+    const isBehind = open && behindBytes > openBehindBytesMax && waitedMs !== undefined;
+    if (isBehind && (open.isWriteOnly || !belongsToDatabase(at.file))) {
+      this.#stager?.advance(at.file, stats, appender?.link);
+      return { ...blank, kind: "deferred" };
+    }
+    // 0.9.0 knows neither a journal nor a patch, and must be able to take over.
+    const isDatabase = !hasPatches && isPaged(stats) && hasSqliteHeader(at.file);
+    const isRecent = !hasPatches && (open || isDatabase) && (waitedMs ?? deferMs) < deferMs;
+    if (isRecent || (!hasPatches && hasHotJournal(at.file))) return { ...blank, kind: "deferred" };
+    const startMs = systemClock.monotonicMs();
+    const staged = image.cursor ? [] : (this.#stager?.hashesOf(stats, appender?.link) ?? []);
+    const state = await compareFile(this.#deps, read, appender, staged);
+    if (loggedBytes > 0) this.#timeRead(read, systemClock.monotonicMs() - startMs);
+    const hasChanged = stampOf(at.file, statOf(at.file)).text !== blank.stamp.text;
+    const reading = { ...blank, isTorn: hasChanged && appender === undefined };
+    const whole = state.trail ? undefined : wholeOf(state.content, state.edits, logged, hasPatches);
+    if (whole === undefined) return { ...reading, ...state };
+    return { ...reading, content: isDatabase ? { ...whole, kind: "database" } : whole };
+  }
+
+  #timeRead({ at, image }: FileRead, ms: number): void {
+    const key = `${at.file}\0slow`;
+    this.#deps.faults.delete(key);
+    if (ms <= FILE_LIMITS.slowReadMs || image.cursor || !hasRollbackJournal(at.file)) return;
+    const cause = `that took ${Math.round(ms)} ms`;
+    this.#deps.faults.set(key, { kind: "slow", path: nameOf(at), cause });
+  }
+
+  #describeOther(at: Place, stats: Stats, logged: LoggedFile | undefined): FileContent {
+    const { directories, replica } = this.#deps;
+    const content = describe(at.file, stats);
+    if (content.kind === "directory") accessSync(at.file, constants.R_OK | constants.X_OK);
+    else if (
+      logged?.content?.kind === "directory" &&
+      !directories.isListed(path.resolve(path.dirname(at.file), content.data)) &&
+      replica.files.pathsBelow(at).length > 0
+    )
+      throw new LostDirectory(nameOf(at), "was replaced by a link");
+    return content;
+  }
+}
+
+/** The side files that the log does not have. */
+function isOmitted({ file }: Place, stats: Stats, { readings, hasPatches }: ReadContext): boolean {
+  if (unitOf(file) === file) return false;
+  if (file.endsWith("-wal") && readings.get(unitOf(file))?.trail?.cursor) return true;
+  return isApplied(file, stats) || (!hasPatches && isJournal(file));
+}
+
+/** A stream that does not append could still seek, so it is trusted only where reading it whole is slow. */
+function appenderOf(
+  open: OpenFile | undefined,
+  { size }: Stats,
+  loggedBytes: number,
+): { readonly link: string; readonly appends: boolean } | undefined {
+  if (open === undefined) return undefined;
+  const { link, appends, isWriteOnly, position } = open;
+  const isAtEnd = size > FILE_LIMITS.openBehindBytesMax && position >= Math.max(loggedBytes, 1);
+  return appends || (isWriteOnly && isAtEnd) ? { link, appends } : undefined;
+}

@@ -1,0 +1,337 @@
+/** While the disk is the application's: takes cuts for those who wait, and after any change. */
+
+import { type Deferred, deferred, invariant } from "../../base/index.js";
+import { messageOf } from "../../base/message-of.js";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { ReplicationError } from "../../replication/errors.js";
+import { type Cancel, delay } from "../../runtime/index.js";
+import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.js";
+import { isRegular, nameOf } from "../../sqlite/format/files.js";
+import { type Cut, unitOf } from "../core/cut.js";
+import { FileImage } from "../disk/file-image.js";
+import { stampOf, statOf } from "../disk/read-disk.js";
+import { FILE_LIMITS } from "../limits.js";
+import type { Changes } from "./changes.js";
+import { Cutter, type TakenCut } from "./cutter.js";
+import type { MemberDeps, Stay } from "./deps.js";
+import { LostDirectory, type Place } from "./directories.js";
+import type { Following } from "./following.js";
+import type { PathReading } from "./path-reader.js";
+import { doubted, stampToRecord } from "./record.js";
+import { Superseded } from "./replica-access.js";
+import { Stager } from "./stager.js";
+
+/**
+ * - `commit`: fails with the first entry that does, as its own would.
+ * - `response`: a lost quorum only delays it.
+ * - `stop`: no open file may come later.
+ * - `start`: a path that cannot be logged is reported, and blocks nothing from then on.
+ */
+export type Purpose = "commit" | "response" | "stop" | "start";
+
+interface Waiter {
+  readonly purpose: Purpose;
+  readonly done: Deferred<void>;
+}
+
+/** FS-12: nothing that follows this change may be acknowledged. */
+class Unloggable extends Error {}
+
+export interface PublishingDeps extends MemberDeps {
+  readonly changes: Changes;
+  readonly following: Following;
+  /** The instance must end. Its disk is no state of the log's files if a directory was lost. */
+  onFailure(error: Error): void;
+}
+
+export class Publishing {
+  readonly stager: Stager;
+  readonly #deps: PublishingDeps;
+  readonly #stay: Stay;
+  readonly #cutter: Cutter;
+  #waiters: Waiter[] = [];
+  #served: Waiter[] = [];
+  #running: Promise<void> | undefined;
+  #failure: Error | undefined;
+  #cancelGathering: Cancel | undefined;
+  #earliestMs = 0;
+  #scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
+  #scanning: Promise<void> | undefined;
+  #mapped: ReadonlySet<string> = new Set();
+
+  constructor(deps: PublishingDeps, stay: Stay) {
+    this.#deps = deps;
+    this.#stay = stay;
+    const all = (): Waiter[] => [...this.#served, ...this.#waiters];
+    const sending = {
+      ...stay,
+      isAwaited: () => all().some(({ purpose }) => purpose === "commit"),
+      onFailure(error: unknown): void {
+        for (const { purpose, done } of all())
+          if (purpose === "commit") done.reject(notLogged(messageOf(error)));
+      },
+    };
+    this.stager = new Stager(deps, sending, this.#pause);
+    this.#cutter = new Cutter(deps, sending, this.stager);
+    stay.signal.addEventListener("abort", () =>
+      this.#end(notLogged("this member no longer leads")),
+    );
+  }
+
+  /** Resolves when no cut is being taken. */
+  get ended(): Promise<void> {
+    return this.#running ?? Promise.resolve();
+  }
+
+  /** FS-4: resolves when every earlier change is in a committed cut. */
+  barrier(purpose: Purpose): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const done = deferred();
+    this.#waiters.push({ purpose, done });
+    this.#wake();
+    return done.promise;
+  }
+
+  onEvent(): void {
+    if (this.#failure !== undefined || this.#cancelGathering !== undefined) return;
+    const ms = Math.max(FILE_LIMITS.gatherMs, this.#earliestMs - systemClock.monotonicMs());
+    this.#cancelGathering = systemTimers.after(ms, () => {
+      this.#cancelGathering = undefined;
+      this.#earliestMs = systemClock.monotonicMs() + FILE_LIMITS.intervalMs;
+      if (!this.#deps.changes.isEmpty || this.#wantsSweep) this.#wake();
+    });
+  }
+
+  onTick(): void {
+    const { changes } = this.#deps;
+    if (this.#failure !== undefined) return;
+    try {
+      changes.poll({ withMounts: true });
+    } catch (error) {
+      if (error instanceof LostDirectory) this.#fail(error);
+      return;
+    }
+    this.#reportClosed();
+    if (this.#running === undefined && this.#hasOtherEntries) this.#wake();
+    if (!changes.isEmpty || this.#wantsSweep) this.onEvent();
+    if (systemClock.monotonicMs() >= this.#scanMs) this.#scanning ??= this.scan().catch(() => {});
+  }
+
+  /** Finds the changes that gave no event, beside the cuts. */
+  async scan(): Promise<void> {
+    const { changes, directories, replica } = this.#deps;
+    await this.#scanning;
+    try {
+      await replica.open();
+      this.#mapped = this.#cutter.reader.openFiles.mapped();
+      for (const { absolute } of directories.active)
+        await changes.scan(absolute, this.#pause, (at) => this.#verify(at));
+      this.#cutter.mayHaveGarbage ||= replica.files.hasUnusedChunks();
+    } finally {
+      this.#scanning = undefined;
+      this.#scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
+    }
+  }
+
+  get #wantsSweep(): boolean {
+    return this.#cutter.mayHaveGarbage && !this.stager.isBusy;
+  }
+
+  get #hasOtherEntries(): boolean {
+    const { replica, following } = this.#deps;
+    try {
+      return replica.files.changedSince(following.seenIndex ?? 0, this.#stay.source).length > 0;
+    } catch {
+      return true;
+    }
+  }
+
+  /** Work beside the cuts must not prolong a suspension. */
+  readonly #pause = async (): Promise<void> => {
+    await nextTurn();
+    while (this.#cutter.isSuspending) await delay(systemTimers, 1);
+    this.#stay.signal.throwIfAborted();
+  };
+
+  /** A file whose stamp is in doubt is read here, where it delays no cut. */
+  async #verify(at: Place): Promise<void> {
+    const { changes, record, replica } = this.#deps;
+    const { trails } = this.#cutter.reader;
+    const recorded = record.get(at);
+    const { content } = recorded ?? {};
+    if (changes.pending.has(at.file) && !trails.get(at.file)?.appender) return;
+    if (trails.get(at.file)?.cursor || !isRegular(content)) return changes.report(at.file);
+    const readMs = systemClock.wallMs();
+    const stamp = await FileImage.use(at.file, async (image) => {
+      const before = stampOf(at.file, image.stats);
+      if (!(await image.beginsWith(content, this.#pause))) trails.delete(at.file);
+      else if (image.size === content.size && hasAttributes(image, content)) return before;
+      return undefined;
+    }).catch(() => undefined);
+    const isSame = stamp && stamp.text === stampOf(at.file, statOf(at.file)).text;
+    const isLogged = replica.files.get(at)?.index === recorded?.index;
+    if (!recorded || !isSame || !isLogged) changes.report(at.file);
+    else if (!this.#mapped.has(at.file))
+      record.atOnce(() => record.set(at, { ...recorded, stamp: stampToRecord(stamp, readMs) }));
+  }
+
+  /** A stream that could seek is read whole once it has been closed, which gives no event. */
+  #reportClosed(): void {
+    const { trails, openFiles } = this.#cutter.reader;
+    openFiles.expire();
+    for (const [file, { appender }] of trails) {
+      if (appender?.appends !== false || openFiles.find(file)?.link === appender.link) continue;
+      trails.delete(file);
+      this.#deps.changes.report(file);
+    }
+  }
+
+  #wake(): void {
+    this.#running ??= this.#run();
+  }
+
+  async #run(): Promise<void> {
+    const { host, changes } = this.#deps;
+    do {
+      const served = this.#waiters.splice(0);
+      this.#served = served;
+      try {
+        await this.#takeCut(new Set(served.map(({ purpose }) => purpose)));
+        for (const { done } of served) done.resolve();
+      } catch (error) {
+        if (this.#failure !== undefined) break;
+        if (error instanceof Unloggable || error instanceof LostDirectory) this.#fail(error);
+        else if (error instanceof Superseded) {
+          this.#waiters.unshift(...served);
+          await delay(systemTimers, FILE_LIMITS.retryMs);
+        } else if (isDiskRefusal(error)) for (const { done } of served) done.reject(error);
+        else {
+          for (const { done } of served) done.reject(notLogged(messageOf(error)));
+          changes.reportAll();
+          host.log("error", "files_failed", `[files] A cut failed: ${messageOf(error)}`);
+        }
+      }
+      this.#served = [];
+    } while (this.#waiters.length > 0);
+    this.#running = undefined;
+  }
+
+  async #takeCut(purposes: ReadonlySet<Purpose>): Promise<void> {
+    const { changes, directories, replica } = this.#deps;
+    await replica.open();
+    await this.#followOthers();
+    this.#reportClosed();
+    const readMs = systemClock.wallMs();
+    const sweeps = purposes.size === 0 && this.#wantsSweep;
+    if (sweeps) this.#cutter.mayHaveGarbage = false;
+    const waitedMs = (file: string): number =>
+      systemClock.monotonicMs() - (changes.pending.get(file) ?? systemClock.monotonicMs());
+    const taken = await this.#cutter.take({
+      pending: changes.pending.keys(),
+      placeAt: (file) => directories.placeAt(file),
+      async changes(readings, pause) {
+        await changes.watcher.passBarrier();
+        return changes.take(pause, readings);
+      },
+      waitedMs: (file) => (purposes.has("stop") ? undefined : waitedMs(file)),
+      accepts: (cut) => this.#accepts(cut, purposes, waitedMs),
+      // FS-11: an entry at each start tells the other members that their disks are outdated.
+      extra: purposes.has("start") ? { seeded: [] } : sweeps ? { sweeps } : undefined,
+    });
+    if (taken !== undefined) this.#record(taken, readMs);
+  }
+
+  /** Writes what an operator has published. */
+  async #followOthers(): Promise<void> {
+    const { replica, directories, following } = this.#deps;
+    const { source } = this.#stay;
+    const look = (): readonly [number, Place[]] => {
+      const { index } = replica.files.totals();
+      const { seenIndex = index } = following;
+      const rows = index === seenIndex ? [] : replica.files.changedSince(seenIndex, source);
+      return [index, rows.flatMap((row) => directories.placeOf(row) ?? [])];
+    };
+    let [index, places] = look();
+    if (places.length > 0)
+      await replica.inSnapshot(async () => {
+        [index, places] = look();
+        await following.reconcileAll(places, { phase: "running", isForced: true, isAlone: false });
+      });
+    following.seenIndex = index;
+  }
+
+  #accepts(
+    { readings }: Cut<PathReading>,
+    purposes: ReadonlySet<Purpose>,
+    waitedMs: (file: string) => number,
+  ): boolean {
+    const { changes, faults, following, replica } = this.#deps;
+    invariant(changes.isRunning, "only the application's disk is published");
+    const all = [...readings.values()];
+    if (all.some(({ base }) => base > (following.seenIndex ?? 0)))
+      throw new Superseded("another member has published a file");
+    const failed = all.filter(({ kind }) => kind === "failed");
+    const fresh = purposes.has("start") ? undefined : failed.find(({ at }) => !faults.has(at.file));
+    for (const { at, error, inode } of failed)
+      faults.set(at.file, { kind: "skipped", path: nameOf(at), cause: messageOf(error), inode });
+    if (fresh !== undefined)
+      throw new Unloggable(
+        `${nameOf(fresh.at)} cannot be replicated (${messageOf(fresh.error)}): remove it, or list it in NORNICDB_LOCAL_FILES`,
+      );
+    const removed = all.flatMap(({ at, content, base, kind }) => {
+      const before = content || base === 0 || kind !== "read" ? undefined : replica.files.get(at);
+      return before?.content ? { at, kind: before.content.kind } : [];
+    });
+    if (removed.length > 0) changes.poll({ withMounts: true });
+    const isRecent = ({ at, kind }: (typeof removed)[number]): boolean =>
+      kind === "directory" && waitedMs(at.file) < FILE_LIMITS.deferMs;
+    return purposes.size > 0 || !removed.some(isRecent);
+  }
+
+  #record({ cut, logged }: TakenCut, readMs: number): void {
+    const { changes, faults, record } = this.#deps;
+    const { reader, restless } = this.#cutter;
+    for (const [file, { kind, at, inode }] of cut.readings) {
+      if (kind !== "deferred") changes.pending.delete(file);
+      if (kind === "read") faults.delete(file);
+      if (kind !== "deferred" || !restless.has(unitOf(file))) continue;
+      const cause = "a program outside the application keeps changing it";
+      faults.set(file, { kind: "skipped", path: nameOf(at), cause, inode });
+    }
+    const nowMs = systemClock.monotonicMs();
+    for (const file of cut.unread) if (!changes.pending.has(file)) changes.pending.set(file, nowMs);
+    for (const [{ at, trail, content }, version] of logged) {
+      if (trail && version) reader.trails.set(at.file, { ...trail, index: version.index });
+      else reader.trails.delete(at.file);
+      if (content === undefined) faults.delete(`${at.file}\0slow`);
+    }
+    const known = logged.filter(([{ at }, version]) => version || record.get(at));
+    if (known.length === 0) return;
+    record.atOnce(() => {
+      for (const [{ at, stamp, trail, content }, version] of known) {
+        const text = content === undefined ? "none" : stampToRecord(stamp, readMs);
+        const isDoubted = trail?.appender !== undefined || this.#mapped.has(at.file);
+        record.set(at, version && { ...version, stamp: isDoubted ? doubted(text) : text });
+      }
+    });
+  }
+
+  #fail(error: Error): void {
+    this.#end(Object.assign(notLogged(error.message), { cause: error }));
+    this.#deps.onFailure(error);
+  }
+
+  #end(error: Error): void {
+    this.#failure ??= error;
+    this.#cancelGathering?.();
+    for (const { done } of [...this.#served, ...this.#waiters.splice(0)]) done.reject(error);
+  }
+}
+
+const hasAttributes = ({ stats }: FileImage, content: { mode: number; mtimeMs: number }): boolean =>
+  (stats.mode & 0o777) === content.mode && Math.round(stats.mtimeMs) === content.mtimeMs;
+
+export function notLogged(cause: string): ReplicationError {
+  const message = `nothing was written, because a changed file must be replicated first, and could not be: ${cause}`;
+  return new ReplicationError("NO_LEADER", message);
+}

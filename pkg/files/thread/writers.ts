@@ -1,0 +1,70 @@
+/** The processes that may write the listed files: those of the instance, and of `run --once`. */
+
+import { readdirSync } from "node:fs";
+import {
+  hasInEnvironment,
+  ownStatus,
+  sendSignal,
+  statusOf,
+  threadStatesOf,
+} from "../../runtime/node/processes.js";
+import { systemClock } from "../../runtime/node/time.js";
+import { FILE_LIMITS } from "../limits.js";
+
+/** Until it has executed its program, a new process has its parent's environment. */
+const YOUNG_MS = 1_000;
+const POLL_MS = 0.05;
+const SLEEP = new Int32Array(new SharedArrayBuffer(4));
+
+export class Writers {
+  /** The first process of the instance, which leads its session. */
+  instancePid: number | undefined;
+  readonly #mark: string;
+  readonly #hasProc = ownStatus() !== undefined;
+  #known = new Map<number, { readonly isWriter: boolean; readonly sinceMs: number }>();
+
+  /** @param mark - a variable with its value, which they have in their environment */
+  constructor(mark: string) {
+    this.#mark = `${mark}\0`;
+  }
+
+  /** Empty without `/proc`. */
+  pids(): number[] {
+    const [before, nowMs] = [this.#known, systemClock.monotonicMs()];
+    const all = this.#hasProc ? readdirSync("/proc").map(Number).filter(Boolean) : [];
+    this.#known = new Map();
+    for (const pid of all) {
+      const { isWriter = false, sinceMs = nowMs } = before.get(pid) ?? {};
+      const isDecided = !isWriter && nowMs - sinceMs > YOUNG_MS;
+      const status = isDecided ? undefined : statusOf(pid);
+      const belongs = ({ session, parent }: NonNullable<typeof status>): boolean =>
+        session === this.instancePid ||
+        (this.#known.get(parent) ?? before.get(parent))?.isWriter === true ||
+        hasInEnvironment(pid, this.#mark);
+      this.#known.set(pid, { isWriter: !!status && (isWriter || belongs(status)), sinceMs });
+    }
+    return all.filter((pid) => this.#known.get(pid)?.isWriter);
+  }
+
+  /**
+   * Stops those that run, and waits for their threads.
+   * @param stopped - receives what was signalled, and must get SIGCONT
+   * @param isThorough - also waits for a thread that is blocked in the kernel, whose write may not have ended
+   */
+  suspend(stopped: Set<number>, isThorough: boolean): void {
+    const stop = (target: number): boolean => sendSignal(target, "SIGSTOP");
+    if (!this.#hasProc && this.instancePid && stop(-this.instancePid))
+      stopped.add(-this.instancePid);
+    const deadlineMs = systemClock.monotonicMs() + FILE_LIMITS.stopMs;
+    const running = isThorough ? /[RSD]/ : /[RS]/;
+    // A process may have started another one meanwhile.
+    for (let count = -1; count !== stopped.size; ) {
+      count = stopped.size;
+      const pids = this.pids().filter((pid) => !/T/i.test(statusOf(pid)?.state ?? "T"));
+      for (const pid of pids) if (stop(pid)) stopped.add(pid);
+      for (const pid of stopped)
+        while (running.test(threadStatesOf(pid)) && systemClock.monotonicMs() < deadlineMs)
+          Atomics.wait(SLEEP, 0, 0, POLL_MS);
+    }
+  }
+}

@@ -1,0 +1,404 @@
+import { randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { problemsOf } from "../../../pkg/files/node/problems.js";
+import { ReplicationError } from "../../../pkg/replication/errors.js";
+import { withConnection } from "../../../pkg/sqlite/file/connection.js";
+import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
+import { requires } from "../../harness/prerequisites.js";
+import { until } from "../../harness/until.js";
+import { override } from "../../simulation/accidents/override.js";
+import { Disk, FileLog, pair, reboot } from "../../support/sqlite/file-members.js";
+
+const MIB = 1024 * 1024;
+const LINUX = requires("linux");
+const limit = (limits) => onTestFinished(override(FILE_LIMITS, limits));
+
+function open(disk: Disk, name: string, flags: string): number {
+  const descriptor = fs.openSync(disk.at(name), flags);
+  const { ino } = fs.fstatSync(descriptor);
+  onTestFinished(() => {
+    if (fs.statSync(`/dev/fd/${descriptor}`, { throwIfNoEntry: false })?.ino === ino)
+      fs.closeSync(descriptor);
+  });
+  return descriptor;
+}
+
+/** Compares without printing megabytes. */
+async function expectSame(follower: Disk, leader: Disk) {
+  const [got, wanted] = [(await follower.follow()).tree(), leader.tree()];
+  expect(Object.keys(got)).toEqual(Object.keys(wanted));
+  expect(Object.keys(got).filter((name) => got[name] !== wanted[name])).toEqual([]);
+  expect(follower.setAside()).toEqual([]);
+}
+
+const problemCodes = async (disk: Disk) =>
+  problemsOf({ ...(await disk.member.status()), state: "publishing", paths: [] }, {}).map(
+    ({ code }) => code,
+  );
+
+describe("a cut", () => {
+  it("FS-4 takes effect at once, however many entries it needs", async () => {
+    limit({ entryChangesMax: 3 });
+    const { log, leader, follower } = await pair({ "data/old": "old" });
+    leader.write("data/photo.jpg", randomBytes(3 * MIB));
+    for (const name of "abcdefg") leader.write(`data/${name}.json`, "photo.jpg");
+    fs.rmSync(leader.at("data/old"));
+    const seen: string[] = [];
+    log.beforeSend = async () => void seen.push((await leader.logged()).join());
+    await leader.commit();
+    expect([seen.length > 4, new Set(seen)]).toEqual([true, new Set(["data/old"])]);
+    await expectSame(follower, leader);
+  });
+
+  it("FS-4 reads again what has changed during its transfer, and keeps no unused chunk", async () => {
+    limit({ unsentBytesMax: MIB, gatherMs: 0 });
+    const { log, leader, follower } = await pair();
+    leader.write("data/large", randomBytes(3 * MIB));
+    let changes = 3;
+    log.beforeSend = () => {
+      if (changes-- <= 0) return;
+      leader.write("data/next", randomBytes(3 * MIB));
+      fs.renameSync(leader.at("data/next"), leader.at("data/large"));
+    };
+    await leader.commit();
+    changes = 0;
+    await leader.commit();
+    await expectSame(follower, leader);
+    const hasGarbage = () =>
+      withConnection(log.replica.file, (one) => new LoggedFiles(one).hasUnusedChunks());
+    await until("the log has dropped the first versions", async () => !hasGarbage());
+  });
+
+  it("FS-4 needs no entry without a change, and one for all who wait", async () => {
+    const { log, leader } = await pair({ "data/a": "a" });
+    let entries = 0;
+    log.beforeSend = () => void entries++;
+    await leader.commit();
+    expect(entries).toBe(0);
+    leader.write("data/a", "b");
+    await Promise.all(Array.from({ length: 20 }, () => leader.member.barrier("response")));
+    expect(entries).toBe(1);
+  });
+
+  it("FS-4 a lost quorum only delays a response, and the lag counts across retries", async () => {
+    limit({ behindMs: 300 });
+    const { log, leader } = await pair();
+    log.beforeSend = () => Promise.reject(new ReplicationError("NO_LEADER", "no quorum"));
+    leader.write("data/a", "a");
+    const response = leader.member.barrier("response");
+    const isBehind = async () => (await problemCodes(leader)).includes("files_behind");
+    await until("it is behind", isBehind);
+    log.beforeSend = () => {};
+    await response;
+    expect([await leader.logged(), await isBehind()]).toEqual([["data/a"], false]);
+  });
+
+  it("FS-4 has a small file that is still open, also after its rename", LINUX, async () => {
+    const { leader, follower } = await pair();
+    fs.writeSync(open(leader, "data/tmp", "w"), "synced");
+    await leader.commit();
+    await expectSame(follower, leader);
+    leader.write("data/tmp", "by name");
+    fs.renameSync(leader.at("data/tmp"), leader.at("data/upload"));
+    await leader.commit();
+    await expectSame(follower, leader);
+  });
+
+  it("FS-4 passes an open file that is far behind, but waits for a closed one", LINUX, async () => {
+    limit({ openBehindBytesMax: MIB });
+    const { log, leader, follower } = await pair();
+    const descriptor = open(leader, "data/large", "w");
+    fs.writeSync(descriptor, randomBytes(12 * MIB));
+    leader.write("data/small", "x");
+    await leader.commit();
+    expect([await leader.logged(), log.sentBytes < 6 * MIB]).toEqual([["data/small"], true]);
+    await until("it follows", async () => (await leader.logged()).length === 2);
+    fs.writeSync(descriptor, "more");
+    await leader.commit();
+    await expectSame(follower, leader);
+    // As a writer does that completes its header.
+    fs.writeSync(descriptor, "header", 0);
+    await leader.commit();
+    fs.closeSync(descriptor);
+    await leader.commit();
+    await expectSame(follower, leader);
+    expect(log.sentBytes).toBeLessThan(12.1 * MIB);
+  });
+
+  it("sends nothing more for a file that was staged elsewhere", async () => {
+    const { log, leader, follower } = await pair({ "data/a": "" });
+    leader.write("upload", randomBytes(3 * MIB + 1));
+    await leader.member.stage(leader.at("upload"));
+    expect(log.sentBytes).toBe(3 * MIB + 1);
+    fs.renameSync(leader.at("upload"), leader.at("data/upload"));
+    await leader.commit();
+    expect(log.sentBytes).toBe(3 * MIB + 1);
+    await expectSame(follower, leader);
+  });
+
+  it("FS-4 covers a directory that has the inode of a renamed and deleted one", async () => {
+    const { leader, follower } = await pair({ "data/site/img/a": "a" });
+    fs.renameSync(leader.at("data/site"), leader.at("data/trash"));
+    fs.rmSync(leader.at("data/trash"), { recursive: true });
+    fs.mkdirSync(leader.at("data/site/img"), { recursive: true });
+    await leader.commit();
+    leader.write("data/site/img/c", "c");
+    await leader.commit();
+    await expectSame(follower, leader);
+  });
+
+  it("FS-4 a stop finds a change through a hard link elsewhere", async () => {
+    const { leader, follower } = await pair({ "data/a": "old" });
+    fs.linkSync(leader.at("data/a"), leader.at("elsewhere"));
+    await leader.commit();
+    leader.write("elsewhere", "new");
+    await leader.drain();
+    expect((await follower.follow()).tree()).toEqual({ "data/a": "new" });
+  });
+
+  it("has the longest names and paths, and files with the names of side files", LINUX, async () => {
+    const { leader, follower } = await pair({ "data/trip": "" });
+    for (const name of ["trip-journal", "trip-wal", "trip-shm"]) leader.write(`data/${name}`, name);
+    for (const length of [252, 255]) leader.write(`data/${"n".repeat(length)}`, "x".repeat(512));
+    const room = 4_090 - leader.at("data").length;
+    const deep = `${`/${"d".repeat(199)}`.repeat(Math.floor(room / 200) - 1)}/`;
+    const last = `${"e".repeat((room - deep.length) / 2)}/${"f".repeat((room - deep.length) / 2)}`;
+    leader.write(`data${deep}${last}/x`, "x");
+    await leader.commit();
+    await expectSame(follower, leader);
+  });
+});
+
+describe.each([13, 14])("at level %i, a rename never takes content out of the log", (level) => {
+  async function rotating(files, settings = {}) {
+    const { log, leader, follower } = await pair(files, settings, level);
+    const sizes: number[] = [];
+    log.sentBytes = 0;
+    log.beforeSend = async () => void sizes.push((await leader.member.status()).bytes);
+    return { log, leader, follower, sizes };
+  }
+
+  it("FS-10 of a directory with more files than an entry, at the limits", async () => {
+    const files = Array.from({ length: 12 }, (_, at) => [`data/a/${at}`, randomBytes(10)]);
+    const { log, leader, follower, sizes } = await rotating(Object.fromEntries(files));
+    limit({ entryChangesMax: 5, filesMax: 12, totalBytesMax: 120, spaceFactor: 1e15 });
+    fs.renameSync(leader.at("data/a"), leader.at("data/b"));
+    await leader.commit();
+    expect([Math.min(...sizes), log.sentBytes]).toEqual([120, 0]);
+    await expectSame(follower, leader);
+  });
+
+  it("FS-10 of a large log that is open, and is replaced", LINUX, async () => {
+    limit({ openBehindBytesMax: MIB });
+    const { log, leader, follower } = await rotating({ "data/log": randomBytes(3 * MIB) });
+    fs.writeSync(open(leader, "data/log", "a"), "last line");
+    fs.renameSync(leader.at("data/log"), leader.at("data/log.1"));
+    leader.write("data/log", "first line");
+    await leader.commit();
+    await expectSame(follower, leader);
+    expect(log.sentBytes).toBeLessThan(100);
+  });
+});
+
+describe("only changed bytes travel", () => {
+  it("of a file that is changed in place, which a follower patches in place", async () => {
+    const { log, leader, follower } = await pair({ "data/a": randomBytes(2 * MIB) });
+    const { ino } = fs.statSync(follower.at("data/a"));
+    const descriptor = open(leader, "data/a", "r+");
+    log.sentBytes = 0;
+    for (const offset of [MIB, 4_090, 2 * MIB - 3]) {
+      fs.writeSync(descriptor, "changed", offset);
+      await leader.commit();
+      await expectSame(follower, leader);
+    }
+    expect([log.sentBytes <= 21, fs.statSync(follower.at("data/a")).ino]).toEqual([true, ino]);
+    fs.ftruncateSync(descriptor, MIB + 3);
+    await leader.commit();
+    await expectSame(follower, leader);
+    await expectSame(new Disk(log), leader);
+  });
+
+  it("of a log that grows, is truncated, and grows again", LINUX, async () => {
+    const { log, leader, follower } = await pair({ "data/log": randomBytes(MIB + 200_000) });
+    const descriptor = open(leader, "data/log", "a");
+    log.sentBytes = 0;
+    for (let line = 0; line < 20; line += 1) {
+      fs.writeSync(descriptor, randomBytes(105));
+      await leader.commit();
+    }
+    expect(log.sentBytes).toBe(20 * 105);
+    await expectSame(follower, leader);
+    fs.ftruncateSync(descriptor, 0);
+    fs.writeSync(descriptor, randomBytes(2 * MIB));
+    await leader.commit();
+    await expectSame(follower, leader);
+  });
+});
+
+describe("a change that cannot be logged", () => {
+  it.each([
+    ["past the number of files", { filesMax: 1 }, "b", /limit of 1 files/],
+    ["past the total size", { totalBytesMax: 4 }, "b", /exceed the limit/],
+    ["past the free space", { spaceFactor: 1e15 }, "b", /free space/],
+    ["with a name in Latin-1", {}, "caf\xe9", /not valid UTF-8/],
+  ])(
+    "FS-12 a file %s ends the instance, and the next can delete it",
+    async (_, limits, name, cause) => {
+      const { leader, follower } = await pair({ "data/a": "abc" });
+      const file = Buffer.from(leader.at(`data/${name}`), "latin1");
+      limit(limits);
+      fs.writeFileSync(file, "def");
+      for (const _ of ["a commit", "any later one"])
+        await expect(leader.commit()).rejects.toThrow(cause);
+      expect(leader.failures).toEqual([expect.stringMatching(cause)]);
+      await leader.lead();
+      expect(await problemCodes(leader)).toContain("files_not_replicated");
+      fs.chmodSync(leader.at("data/a"), 0o600);
+      await leader.commit();
+      fs.rmSync(file);
+      await leader.commit();
+      expect([(await leader.member.status()).faults, leader.failures.length]).toEqual([[], 1]);
+      await expectSame(follower, leader);
+    },
+  );
+
+  it("the limits warn at 80 %", async () => {
+    const { leader } = await pair({ "data/a": "12345678" });
+    limit({ totalBytesMax: 11 });
+    expect(await problemCodes(leader)).toEqual([]);
+    limit({ totalBytesMax: 10 });
+    expect(await problemCodes(leader)).toEqual(["files_near_limit"]);
+  });
+});
+
+describe("no deletion is guessed", () => {
+  const UPLOADS = [{ "uploads/media/a": "a" }, { listed: ["uploads"] }] as const;
+
+  it.each([
+    ["the listed directory is moved away", "uploads", false],
+    ["a link takes the listed directory's place", "uploads", true],
+    ["a link takes the place of a directory in it", "uploads/media", true],
+  ])("FS-5 if %s, the instance ends, and the next has the files", async (_, name, hasLink) => {
+    const { leader } = await pair(...UPLOADS);
+    fs.cpSync(leader.at(name), leader.at("copy"), { recursive: true });
+    if (hasLink) fs.rmSync(leader.at(name), { recursive: true });
+    else fs.renameSync(leader.at(name), leader.at("moved"));
+    if (hasLink) fs.symlinkSync(leader.at("copy"), leader.at(name));
+    await expect(leader.commit()).rejects.toThrow(/nothing was deleted/);
+    expect([leader.failures.length, await leader.logged()]).toEqual([1, ["uploads/media/a"]]);
+    expect((await leader.lead()).tree("uploads")).toEqual(UPLOADS[0]);
+  });
+
+  it.each(["stop", "kill"])("FS-5 nor by a link that was put there after a %s", async (end) => {
+    const { leader } = await pair(...UPLOADS);
+    leader[end]();
+    fs.renameSync(leader.at("uploads/media"), leader.at("moved"));
+    fs.symlinkSync(leader.at("moved"), leader.at("uploads/media"));
+    expect((await leader.lead()).tree("uploads")).toEqual(UPLOADS[0]);
+    expect(await leader.logged()).toEqual(["uploads/media/a"]);
+  });
+
+  it("FS-5 a directory that the application removes and creates again is replicated", async () => {
+    const { leader, follower } = await pair(...UPLOADS);
+    for (const name of ["uploads/b", "uploads/c"]) {
+      fs.rmSync(leader.at("uploads"), { recursive: true });
+      if (name.endsWith("c")) await leader.commit();
+      leader.write(name, "new");
+      await leader.commit();
+      expect((await follower.follow()).tree("uploads")).toEqual({ [name]: "new" });
+    }
+    leader.stop();
+    expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/c": "new" });
+    expect([leader.failures, leader.setAside()]).toEqual([[], []]);
+  });
+});
+
+describe("a start after an unclean end", () => {
+  const LOGGED = { "data/a": "a", "data/b": "b", "data/c": "c" };
+
+  async function killed() {
+    const { log, leader, follower } = await pair(LOGGED);
+    leader.kill();
+    leader.write("data/a", "changed");
+    fs.renameSync(leader.at("data/b"), leader.at("data/d"));
+    return { log, leader, follower };
+  }
+
+  it("FS-11 continues on the disk, with its deletions", async () => {
+    const { leader, follower } = await killed();
+    await leader.lead();
+    expect(leader.tree()).toEqual({ "data/a": "changed", "data/c": "c", "data/d": "b" });
+    await expectSame(follower, leader);
+    expect(leader.setAside()).toEqual([]);
+  });
+
+  it.each([
+    [
+      "another instance has run, and changed no file",
+      async ({ follower }) => (await follower.lead()).stop(),
+    ],
+    ["the machine has booted", ({ leader }) => reboot(leader)],
+    ["the directory is another one", ({ leader }) => fs.rmSync(leader.at("data/.nornic-lock"))],
+  ])("FS-11 takes every path from the log if %s", async (_, change) => {
+    const members = await killed();
+    await change(members);
+    expect((await members.leader.lead()).tree()).toEqual(LOGGED);
+    expect(members.leader.setAside()).toEqual(["data/a: changed", "data/d: b"]);
+  });
+
+  it("FS-11 restores a directory that was emptied", async () => {
+    const { leader } = await pair({ "uploads/a": "a" }, { listed: ["uploads"] });
+    leader.kill();
+    fs.rmSync(leader.at("uploads/a"));
+    expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/a": "a" });
+  });
+});
+
+describe("a changed list", () => {
+  it.each([13, 14])(
+    "keeps the newest files, also when it is reverted (from level %i)",
+    async (level) => {
+      const log = new FileLog(level);
+      const [leader, follower] = [
+        new Disk(log, { "data/up/a": "a", "data/up/b": "b" }),
+        new Disk(log),
+      ];
+      const roll = async (listed: string) => {
+        for (const disk of [leader, follower]) {
+          disk.stop();
+          Object.assign(disk.settings, { listed: [listed] });
+        }
+        await leader.lead();
+        await follower.follow();
+      };
+      await roll("data/up");
+      await roll("./data/");
+      leader.write("data/up/a", "changed");
+      leader.write("data/up/c", "c");
+      fs.rmSync(leader.at("data/up/b"));
+      await leader.commit();
+      if (level === 13) log.replica.apply([log.entries.level(14)]);
+      leader.write("data/up/d", "d");
+      await leader.commit();
+      await roll("data/up");
+      expect(leader.tree()).toEqual({ "data/up/a": "changed", "data/up/c": "c", "data/up/d": "d" });
+      await expectSame(follower, leader);
+      expect([leader.setAside(), (await leader.member.status()).count]).toEqual([[], 3]);
+    },
+  );
+});
+
+it("an idle member pauses while a command runs there", async () => {
+  const { leader, follower } = await pair({ "data/a": "old" });
+  follower.isLeader = true;
+  leader.write("data/a", "new");
+  await leader.commit();
+  await until("it has noticed", async () => (await follower.member.status()).pending > 0);
+  await sleep(FILE_LIMITS.tickMs);
+  expect(follower.tree()).toEqual({ "data/a": "old" });
+  follower.isLeader = false;
+  await until("it continues", async () => follower.tree()["data/a"] === "new");
+});

@@ -1,0 +1,271 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import fs from "node:fs";
+import Database from "better-sqlite3";
+import Libsql from "libsql";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { FILE_LIMITS } from "../../../pkg/files/limits.js";
+import { Writers } from "../../../pkg/files/thread/writers.js";
+import { ROOT } from "../../harness/nornicd.js";
+import { requires } from "../../harness/prerequisites.js";
+import { override } from "../../simulation/accidents/override.js";
+import { runsOf } from "../../support/lane-sampling.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { Disk, FileLog, pair } from "../../support/sqlite/file-members.js";
+
+const NAME = "data/other.db";
+const ROWS = `CREATE TABLE t (id INTEGER PRIMARY KEY, n, note);
+  WITH RECURSIVE ids(id) AS (SELECT 0 UNION ALL SELECT id + 1 FROM ids WHERE id < 4999)
+  INSERT INTO t SELECT id, 0, randomblob(200) FROM ids`;
+const limit = (limits) => onTestFinished(override(FILE_LIMITS, limits));
+
+function connect(disk: Disk, sql: string, Driver = Database, options = {}) {
+  fs.mkdirSync(disk.at("data"), { recursive: true });
+  const db = new Driver(disk.at(NAME), { timeout: 0, ...options });
+  onTestFinished(() => void db.close());
+  db.exec(sql);
+  return db;
+}
+
+/** What SQLite finds in a copy of the follower's files. */
+async function query(follower: Disk, sql: string, Driver = Database, options = {}) {
+  await follower.drain();
+  const copy = `${scratchDirectory()}/copy`;
+  for (const suffix of ["", "-journal", "-wal"])
+    if (fs.existsSync(follower.at(NAME + suffix)))
+      fs.copyFileSync(follower.at(NAME + suffix), copy + suffix);
+  const db = new Driver(copy, options);
+  try {
+    expect(db.prepare("PRAGMA integrity_check").raw().all()).toEqual([["ok"]]);
+    return db.prepare(sql).raw().all()[0];
+  } finally {
+    db.close();
+  }
+}
+
+describe.each([13, 14])("at level %i, a listed database", (level) => {
+  it.each([
+    "PRAGMA journal_mode = WAL",
+    "PRAGMA journal_mode = DELETE",
+    "PRAGMA journal_mode = PERSIST",
+    "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL",
+    "PRAGMA page_size = 512; PRAGMA journal_mode = WAL",
+    "PRAGMA page_size = 65536; PRAGMA journal_mode = WAL",
+  ])("FS-9 has its commits and nothing else: %s", async (mode) => {
+    limit({ deferMs: 0 });
+    const { leader, follower } = await pair({}, {}, level);
+    const db = connect(leader, `${mode}; PRAGMA cache_size = 5; ${ROWS}`);
+    for (let round = 1; round <= 3; round += 1) {
+      db.exec(
+        `UPDATE t SET n = n + 1 WHERE id = ${round * 1000}; INSERT INTO t VALUES (NULL, 0, zeroblob(9000))`,
+      );
+      await leader.commit();
+      db.exec("BEGIN; UPDATE t SET n = 7");
+      await leader.commit();
+      expect(await query(follower, "SELECT sum(n), count(*) FROM t")).toEqual([
+        round,
+        5000 + round,
+      ]);
+      db.exec("ROLLBACK");
+    }
+    db.close();
+    await leader.commit();
+    await follower.drain();
+    expect(follower.tree()[NAME] === leader.tree()[NAME]).toBe(true);
+    await leader.follow();
+    expect([...leader.setAside(), ...follower.setAside()]).toEqual([]);
+  });
+
+  it("FS-9 that is closed arrives byte for byte, and gets no side file", async () => {
+    const { leader, follower } = await pair({}, {}, level);
+    connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`).close();
+    const bytes = fs.readFileSync(leader.at(NAME));
+    await (level === 13 ? leader.drain() : leader.commit());
+    await follower.drain();
+    for (const disk of [leader, follower]) {
+      expect(Object.keys(disk.tree())).toEqual([NAME]);
+      expect(fs.readFileSync(disk.at(NAME)).equals(bytes)).toBe(true);
+    }
+  });
+});
+
+describe("a database in WAL mode", () => {
+  it("FS-9 costs its changed bytes, and a checkpoint or a restart of its WAL file nothing", async () => {
+    const { log, leader, follower } = await pair();
+    const db = connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`);
+    await leader.commit();
+    await follower.drain();
+    const { ino } = fs.statSync(follower.at(NAME));
+    let entries = 0;
+    log.sentBytes = 0;
+    log.beforeSend = () => void entries++;
+    for (let round = 0; round < 10; round += 1) {
+      db.exec(`UPDATE t SET n = 1 WHERE id = ${round * 400}`);
+      await leader.commit();
+      if (round % 5 === 4) db.pragma("wal_checkpoint(RESTART)");
+      await leader.commit();
+    }
+    expect([entries, log.sentBytes < 100]).toEqual([10, true]);
+    expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([10]);
+    expect(fs.statSync(follower.at(NAME)).ino).toBe(ino);
+  });
+
+  it.each([
+    ["overwrites it", "UPDATE t SET n = 1 WHERE id = 1"],
+    ["restarts the file", "PRAGMA wal_checkpoint(RESTART); UPDATE t SET n = 1 WHERE id = 1"],
+  ])("FS-9 drops a commit that was never published, if the next writer %s", async (_, next) => {
+    const { leader, follower } = await pair();
+    const db = connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`);
+    await leader.commit();
+    // A writer that dies after its last frame leaves the index as it was.
+    const index = fs.readFileSync(leader.at(`${NAME}-shm`));
+    db.exec("UPDATE t SET n = 100 WHERE id % 1000 = 999");
+    await leader.commit();
+    fs.writeFileSync(leader.at(`${NAME}-shm`), index, { flag: "r+" });
+    db.exec(next);
+    await leader.commit();
+    expect(db.prepare("SELECT sum(n) FROM t").pluck().get()).toBe(1);
+    expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([1]);
+  });
+
+  it("FS-9 may be encrypted", async () => {
+    const { leader, follower } = await pair();
+    const key = { encryptionKey: "secret" };
+    const db = connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`, Libsql, key);
+    for (let round = 1; round <= 3; round += 1) {
+      db.exec(`UPDATE t SET n = 1 WHERE id = ${round}`);
+      await leader.commit();
+      expect(await query(follower, "SELECT sum(n) FROM t", Libsql, key)).toEqual([round]);
+    }
+  });
+
+  it("FS-9 is one unit with its side files, which is set aside only if the log lacks a commit", async () => {
+    for (const unlogged of ["", "UPDATE t SET n = 5 WHERE id = 2"]) {
+      const { leader, follower } = await pair();
+      const db = connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`);
+      await leader.commit();
+      db.exec("UPDATE t SET n = 1 WHERE id = 1");
+      await leader.commit();
+      leader.kill();
+      db.exec(unlogged);
+      await follower.lead();
+      connect(follower, "UPDATE t SET n = 1 WHERE id = 3");
+      await follower.commit();
+      await leader.follow();
+      expect(Object.keys(leader.tree())).toEqual([NAME]);
+      expect(await query(leader, "SELECT sum(n) FROM t")).toEqual([2]);
+      const sets = leader.member.listSetAside();
+      expect(sets.map(({ path }) => path)).toEqual(
+        unlogged ? [NAME, `${NAME}-shm`, `${NAME}-wal`] : [],
+      );
+      if (!unlogged) continue;
+      expect(await leader.member.publish(sets[0].set, [])).toEqual([NAME]);
+      expect(await query(leader, "SELECT sum(n) FROM t")).toEqual([6]);
+    }
+  });
+
+  it("FS-9 does not get a WAL file that has outlived an earlier database", async () => {
+    const { log, leader } = await pair({ [`${NAME}-wal`]: "orphaned" });
+    connect(leader, "CREATE TABLE t (v)").close();
+    await leader.commit();
+    expect(Object.keys((await new Disk(log).follow()).tree())).toEqual([NAME]);
+  });
+
+  it("grows past the limit", async () => {
+    const { leader, follower } = await pair();
+    const db = connect(leader, "PRAGMA journal_mode = WAL; CREATE TABLE u (v)");
+    await leader.commit();
+    limit({ totalBytesMax: 10_000 });
+    db.exec(ROWS);
+    await leader.commit();
+    expect(await query(follower, "SELECT count(*) FROM t")).toEqual([5000]);
+  });
+
+  it("FS-9 is followed when it is the listed path itself", async () => {
+    const { leader, follower } = await pair({}, { listed: [NAME] });
+    const db = connect(leader, `PRAGMA cache_size = 5; ${ROWS}; BEGIN; UPDATE t SET n = 7`);
+    await leader.commit();
+    expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([0]);
+    db.exec("ROLLBACK; PRAGMA journal_mode = WAL");
+    for (const n of [1, 2]) {
+      db.exec(`UPDATE t SET n = ${n} WHERE id = 1`);
+      await leader.commit();
+      expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([n]);
+    }
+  });
+});
+
+it("a database with a rollback journal that is slow to read is a problem", async () => {
+  const { leader } = await pair();
+  const db = connect(leader, ROWS);
+  await leader.commit();
+  limit({ slowReadMs: 0 });
+  db.exec("UPDATE t SET n = 1 WHERE id = 1");
+  await leader.commit();
+  expect((await leader.member.status()).faults).toMatchObject([{ kind: "slow", path: NAME }]);
+});
+
+describe("beside a process that writes without a pause", requires("linux"), () => {
+  const MARK = "NORNIC_TEST_WRITER";
+
+  async function writer(disk: Disk, script: string, isInstance: boolean) {
+    const env = {
+      ...process.env,
+      NODE_PATH: `${ROOT}/node_modules`,
+      [MARK]: isInstance ? disk.directory : "",
+    };
+    const child = spawn(process.execPath, ["-e", script], { cwd: disk.directory, env });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    await once(child.stdout, "data");
+    return child;
+  }
+
+  async function leading() {
+    const log = new FileLog();
+    const leader = new Disk(log, { "data/a": "" });
+    leader.writers = new Writers(`${MARK}=${leader.directory}`);
+    return { leader: await leader.lead(), follower: await new Disk(log).follow() };
+  }
+
+  it.each(["WAL", "DELETE"])(
+    "FS-4 FS-9 a cut is one moment of two files, in %s mode",
+    async (mode) => {
+      const { leader, follower } = await leading();
+      const script = `const fs = require("fs"), db = new (require("better-sqlite3"))("${NAME}", { timeout: 0 });
+      db.exec(\`PRAGMA journal_mode = ${mode}; PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 50; ${ROWS}\`);
+      for (let n = 1; ; n++) {
+        fs.writeFileSync("data/next", String(n)); fs.renameSync("data/next", "data/count");
+        db.exec("UPDATE t SET n = n + 1 WHERE id = " + (n * 997) % 5000);
+        if (n === 1) fs.writeSync(1, "ready");
+      }`;
+      const child = await writer(leader, script, true);
+      for (let round = 0; round < runsOf(400); round += 1) {
+        const before = Number(fs.readFileSync(leader.at("data/count"), "utf8"));
+        await leader.commit();
+        // The follower must not move on between the two reads.
+        follower.isLeader = true;
+        const [rows] = await query(follower, "SELECT sum(n) FROM t");
+        const count = Number(fs.readFileSync(follower.at("data/count"), "utf8"));
+        expect([count >= before, [0, 1].includes(count - rows)]).toEqual([true, true]);
+      }
+      expect([child.exitCode, (await leader.member.status()).faults]).toEqual([null, []]);
+    },
+  );
+
+  it("a file that an outside process keeps changing is reported, and delays nothing", async () => {
+    const { leader } = await leading();
+    const script = `const fs = require("fs"), fd = fs.openSync("data/busy", "w");
+      fs.writeSync(fd, Buffer.alloc(30e6)); fs.writeSync(1, "ready");
+      for (let n = 0; ; n++) fs.writeSync(fd, String(n), 0)`;
+    const child = await writer(leader, script, false);
+    const faults = async () => (await leader.member.status()).faults;
+    leader.write("data/b", "b");
+    await leader.commit();
+    expect(await leader.logged()).toEqual(["data/a", "data/b"]);
+    expect(await faults()).toMatchObject([{ path: "data/busy", cause: /outside/ }]);
+    child.kill("SIGKILL");
+    await once(child, "exit");
+    await leader.commit();
+    expect([await faults(), (await leader.logged()).length]).toEqual([[], 3]);
+  });
+});
