@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { decodeEnvelope, envelopeHead, envelopeTail } from "./command-envelope.js";
+import { decodeEnvelope, envelopeHead, envelopeTail, replaceCommand } from "./command-envelope.js";
 
 const base64 = (bytes: number): string => Buffer.alloc(bytes, "\u00ff\u00fe?>a").toString("base64");
 const LARGE = base64(3 * 2 ** 18);
@@ -15,6 +15,9 @@ it.each([
   ["an escape", String.raw`\/AAA${LARGE}`, TAIL],
   ["an escaped quote", String.raw`${LARGE}\"`, TAIL],
   ["a line feed", `AAA\n${LARGE}`, TAIL],
+  ["a space, and padding", `AAA ${LARGE}${base64(2)}`, TAIL],
+  ["four spaces", `    ${LARGE}`, TAIL],
+  ["a letter beyond ASCII", `AA\u00c1${LARGE}`, TAIL],
   ["a second Data", LARGE, TAIL.replace(/}$/, ',"Data":"YQ=="}')],
   ["a truncated tail", LARGE, TAIL.slice(0, -1)],
 ])("decodes a large payload with %s like one that is not canonical", (_, data, tail) => {
@@ -24,6 +27,16 @@ it.each([
     return { ...envelope, data: envelope.data.toString("latin1") };
   };
   expect(decode(text)).toEqual(decode(` ${text}`));
+});
+
+it.each([0, 1, 2, 3 * 2 ** 14, 2 ** 18])("replaces the command by one of %i bytes", (bytes) => {
+  const data = Buffer.from(base64(bytes), "base64");
+  for (const space of ["", " "]) {
+    const given = Buffer.from(`${space}${envelopeHead(7)}"${LARGE}"${TAIL}`);
+    expect(String(replaceCommand(given, { type: 130, data }))).toBe(
+      `${space}${envelopeHead(130)}"${base64(bytes)}"${TAIL}`,
+    );
+  }
 });
 
 it("decodes a payload with any one byte changed as the JSON parser does", () => {

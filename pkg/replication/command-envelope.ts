@@ -43,6 +43,7 @@ const DATA_CHARS_MAX = Math.ceil(COMMAND_DATA_BYTES_MAX / 3) * 4;
 const LARGE_BYTES = 128 * 1024;
 /** A multiple of 4. */
 const CHUNK_CHARS = 64 * 1024;
+const CHUNK_BYTES = (CHUNK_CHARS / 4) * 3;
 const CANONICAL_HEAD = /^\{"Type":\d+,"Data":"/;
 const CANONICAL_TAIL =
   /^","Timestamp":"[^"\\]*","RequestID":"(?:[^"\\]|\\.)*"(,"Attempt":"[^"\\]*")?\}$/;
@@ -72,17 +73,27 @@ export function parseAttempt(value: unknown): string | undefined {
 /** Returns a payload with another type and data, and the same timestamp and ids. */
 export function replaceCommand(payload: Uint8Array, { type, data }: Command): Buffer {
   // Replacing text keeps the exact encoding of the other fields.
-  const given = asText(payload);
-  const base64 = asBuffer(data).toString("base64");
-  const head = CANONICAL_HEAD.exec(given)?.[0];
-  if (head !== undefined)
-    return Buffer.from(
-      `${envelopeHead(type)}"${base64}${given.slice(given.indexOf('"', head.length))}`,
-    );
-  const text = given
-    .replace(/("Type"\s*:\s*)\d+/, (_, key: string) => `${key}${type}`)
-    .replace(/("Data"\s*:\s*)("[^"]*"|null)/, `$1"${base64}"`);
-  return Buffer.from(text);
+  const [given, bytes] = [asBuffer(payload), asBuffer(data)];
+  const head = canonicalHead(given);
+  if (head === "") {
+    const text = asText(given)
+      .replace(/("Type"\s*:\s*)\d+/, (_, key: string) => `${key}${type}`)
+      .replace(/("Data"\s*:\s*)("[^"]*"|null)/, `$1"${bytes.toString("base64")}"`);
+    return Buffer.from(text);
+  }
+  const before = `${envelopeHead(type)}"`;
+  const tail = given.subarray(given.indexOf(QUOTE, head.length));
+  const out = Buffer.allocUnsafe(before.length + Math.ceil(bytes.length / 3) * 4 + tail.length);
+  let used = out.write(before, "latin1");
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    used += out.write(bytes.toString("base64", at, at + CHUNK_BYTES), used, "latin1");
+  out.set(tail, used);
+  return out;
+}
+
+/** The text before the data; empty if the payload is not canonical. */
+function canonicalHead(payload: Buffer): string {
+  return CANONICAL_HEAD.exec(payload.toString("latin1", 0, 32))?.[0] ?? "";
 }
 
 const TIMESTAMP_KEY = Buffer.from(',"Timestamp":"');
@@ -237,7 +248,7 @@ function matchPlain(payload: Uint8Array): Envelope | undefined {
 function splitLarge(
   payload: Buffer,
 ): { readonly fields: Fields; readonly data: Buffer } | undefined {
-  const head = CANONICAL_HEAD.exec(payload.toString("latin1", 0, 32))?.[0] ?? "";
+  const head = canonicalHead(payload);
   const end = payload.indexOf(QUOTE, head.length);
   const chars = end - head.length;
   if (head === "" || end < 0 || chars > DATA_CHARS_MAX || payload.length - end > CHUNK_CHARS)
@@ -249,11 +260,9 @@ function splitLarge(
   let used = 0;
   for (let at = head.length; at < end; at += CHUNK_CHARS) {
     const chunk = payload.toString("latin1", at, Math.min(at + CHUNK_CHARS, end));
-    const start = used;
-    used += data.write(chunk, start, "base64");
-    // Only the last chunk may be padded.
-    if (start % 3 !== 0 || data.toString("base64", start, used) !== chunk) return undefined;
+    used += data.write(chunk, used, "base64");
   }
+  if (used !== decodedLength(chars, payload.toString("latin1", end - 2, end))) return undefined;
   return { fields, data: data.subarray(0, used) };
 }
 
@@ -263,11 +272,14 @@ function decodeBase64(text: unknown): Buffer | ReplicationError {
     return new ReplicationError("TOO_LARGE", "Data is larger than a command may be");
   }
   const data = Buffer.from(text, "base64");
-  const padding = text[text.length - 1] !== "=" ? 0 : text[text.length - 2] === "=" ? 2 : 1;
-  if (text.length % 4 !== 0 || data.length !== (text.length / 4) * 3 - padding) {
-    return invalid("Data must be padded base64");
-  }
-  return data;
+  const isValid = data.length === decodedLength(text.length, text);
+  return isValid ? data : invalid("Data must be padded base64");
+}
+
+/** The decoder skips invalid characters and stops at padding, so a shorter result reveals both. */
+function decodedLength(chars: number, ending: string): number | undefined {
+  const padding = ending[ending.length - 1] !== "=" ? 0 : ending[ending.length - 2] === "=" ? 2 : 1;
+  return chars % 4 === 0 ? (chars / 4) * 3 - padding : undefined;
 }
 
 export function parseObject(text: string): Fields | undefined {
