@@ -9,8 +9,10 @@ import { recordStartFailure } from "../../pkg/data-dir/start-failure.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
+import { paceCollector } from "../../pkg/runtime/node/collector-pace.js";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
-import { tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
+import { processMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
+import { GARBAGE_PERCENT, tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
 import { secretDigests } from "../../pkg/wiring/settings/secret-files.js";
@@ -49,6 +51,7 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   };
   const stopping = new AbortController();
   void signalled.then(() => stopping.abort(new ReplicationError("SHUTTING_DOWN", "signalled")));
+  paceCollector(GARBAGE_PERCENT, () => processMemoryPlan()?.budgetBytes ?? Infinity);
   const server = await open(started, logger, stopping.signal).catch((error: unknown) =>
     reportFailedStart(error, config, logger),
   );

@@ -2,7 +2,9 @@ import { printable } from "../../pkg/base/printable.js";
 import type { Config } from "../../pkg/config/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
 import type { Logger } from "../../pkg/runtime/index.js";
+import { paceCollector } from "../../pkg/runtime/node/collector-pace.js";
 import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
+import { containerLimitBytes } from "../../pkg/runtime/node/process-memory.js";
 import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
 import { awaitFirstStart } from "../../pkg/supervisor/first-start.js";
 import { Supervisor } from "../../pkg/supervisor/supervisor.js";
@@ -56,6 +58,9 @@ export async function runMember(
     kill: () => supervisor?.kill(),
     forward: (signal) => launcher?.instance?.signal(signal),
   });
+  // The application shares the container.
+  const limitBytes = config.memoryBytes || (containerLimitBytes() ?? Infinity) / 2;
+  paceCollector(0, () => limitBytes);
   const hosted = await hostApplicationNode(settings, { isSupervised: true });
   const closeAndThrow = async (error: unknown): Promise<never> => {
     // The cause of a failed start matters more than its consequences.

@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { File, FileSystem } from "../file-system.js";
+import { countWrite } from "./bulk-writes.js";
 import { takeFileLock } from "./file-lock.js";
 import { syncDirectory } from "./sync-path.js";
 import { SyncedDescriptor } from "./synced-descriptor.js";
@@ -108,6 +109,7 @@ class NodeFile implements File {
       if (count === 0) throw systemError("EIO", `write: no bytes were written, '${this.path}'`);
       done += count;
     }
+    countWrite(done);
   }
 
   truncate(sizeBytes: number): void {

@@ -7,6 +7,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { BroadcastChannel } from "node:worker_threads";
 import { ROOM_UP_TO } from "../../base/memory-plan.js";
+import { areBulkWritesWatched } from "./bulk-writes.js";
 import { anonymousBytes, processMemoryPlan } from "./process-memory.js";
 
 const CHANNEL = "nornic-replication:garbage-collection";
@@ -64,7 +65,7 @@ export function collectThisThread(): void {
  * @param trim - returns the freed memory to the kernel, which the requesting thread may do too early
  */
 export function collectOnRequest(trim?: () => void): void {
-  if (processMemoryPlan() === undefined) return;
+  if (processMemoryPlan() === undefined && !areBulkWritesWatched()) return;
   const channel = new BroadcastChannel(CHANNEL);
   channel.onmessage = (event) => {
     const { sentNs, active } = (event as { readonly data: Request }).data;

@@ -48,7 +48,11 @@ export function heapLimitBytes(): number {
 /**
  * Heap growth, in percent of the live size, that triggers a major collection. V8's default is 300.
  */
-const GARBAGE_PERCENT = 60;
+export const GARBAGE_PERCENT = 60;
+
+export function setHeapGrowth(percent: number): void {
+  setFlagsFromString(`--heap-growing-percent=${percent}`);
+}
 
 /**
  * Largest function that V8 may inline in a node of a multi-region cluster, in bytes of bytecode.
@@ -67,7 +71,7 @@ const INLINED_BYTECODE_BYTES_MAX = 80;
  * @param mergesRegions - whether this node merges changes from other regions
  */
 export function tuneV8(mergesRegions: boolean): void {
-  setFlagsFromString(`--heap-growing-percent=${GARBAGE_PERCENT}`);
+  setHeapGrowth(GARBAGE_PERCENT);
   // Disable pretenuring: after one large command, V8 would allocate the short-lived objects of all
   // later small commands directly in the old generation.
   setFlagsFromString("--no-allocation-site-pretenuring");

@@ -1,0 +1,34 @@
+/** Tells the main thread when any thread writes a stream of large values. */
+import { BroadcastChannel, getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+
+const CHANNEL = "nornic-replication:bulk-writes";
+/** A report takes this much, in large writes of one thread within one second. */
+const STREAM_BYTES = 4 * 1024 * 1024;
+const WRITE_BYTES_MIN = 64 * 1024;
+
+/** Covers the threads that start later. */
+export function watchBulkWrites(onReport: () => void): void {
+  setEnvironmentData(CHANNEL, true);
+  const channel = new BroadcastChannel(CHANNEL);
+  channel.onmessage = onReport;
+  channel.unref();
+}
+
+export function areBulkWritesWatched(): boolean {
+  return getEnvironmentData(CHANNEL) === true;
+}
+
+let written = { sinceMs: 0, bytes: 0 };
+
+/** Call it for each write to a file, in any thread. */
+export function countWrite(bytes: number): void {
+  if (bytes < WRITE_BYTES_MIN || !areBulkWritesWatched()) return;
+  const nowMs = performance.now();
+  if (nowMs - written.sinceMs > 1_000) written = { sinceMs: nowMs, bytes: 0 };
+  written.bytes += bytes;
+  if (written.bytes < STREAM_BYTES) return;
+  written = { sinceMs: nowMs, bytes: 0 };
+  const channel = new BroadcastChannel(CHANNEL);
+  channel.postMessage(null);
+  channel.close();
+}

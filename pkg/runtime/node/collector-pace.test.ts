@@ -1,0 +1,55 @@
+import { execFileSync } from "node:child_process";
+import { buildSync } from "esbuild";
+import { expect, it } from "vitest";
+
+const MIB = 1024 * 1024;
+
+/** Begins a stream, takes more memory, and prints the major collections while 150 MB pass. */
+const PROGRAM = `
+  import { constants, PerformanceObserver } from "node:perf_hooks";
+  import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+  import { countWrite } from "./bulk-writes.ts";
+  import { paceCollector } from "./collector-pace.ts";
+  import { GARBAGE_PERCENT, setHeapGrowth } from "./thread-limits.ts";
+  const [writeBytes, limitBytes, heldBytes] = JSON.parse(process.env.CASE);
+  let collections = 0;
+  new PerformanceObserver((list) => {
+    for (const { detail } of list.getEntries())
+      collections += detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
+  }).observe({ entryTypes: ["gc"] });
+  paceCollector(GARBAGE_PERCENT, () => limitBytes);
+  setHeapGrowth(GARBAGE_PERCENT);
+  globalThis.live = Array.from({ length: 2e5 }, (_, id) => ({ id }));
+  async function stream() {
+    collections = 0;
+    const recent = [];
+    for (let at = 0; at < 150; at += 1) {
+      recent[at % 4] = Buffer.allocUnsafe(7e5).toString("base64");
+      for (let bytes = 0; bytes < 1e6; bytes += writeBytes) countWrite(writeBytes);
+      await turn();
+    }
+    return collections;
+  }
+  stream().then(async () => {
+    globalThis.held = Buffer.alloc(heldBytes, 1);
+    await sleep(150);
+    console.log(await stream());
+  });
+`;
+
+it("collects less often during large writes, unless the process is short of memory", () => {
+  const { outputFiles } = buildSync({
+    stdin: { contents: PROGRAM, resolveDir: import.meta.dirname },
+    bundle: true,
+    platform: "node",
+    write: false,
+  });
+  const collections = (...given: [write: number, limit: number, held: number]): number => {
+    const env = { CASE: JSON.stringify(given) };
+    return Number(execFileSync(process.execPath, { input: outputFiles[0].text, env }));
+  };
+  const paced = collections(MIB, 2 ** 40, 0);
+  expect(collections(4_096, 2 ** 40, 0)).toBeGreaterThan(2 * paced);
+  expect(collections(MIB, 64 * MIB, 0)).toBeGreaterThan(2 * paced);
+  expect(collections(MIB, 512 * MIB, 256 * MIB)).toBeGreaterThan(2 * paced);
+});
