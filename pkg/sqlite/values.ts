@@ -1,4 +1,5 @@
 import { types } from "node:util";
+import { asBuffer } from "../base/bytes.js";
 import { invalid } from "./errors.js";
 
 /** A stored value. An integer is a `bigint` only beyond ±(2^53 - 1). */
@@ -8,6 +9,18 @@ export type Row = Record<string, SqlValue>;
 export type SqlParam = SqlValue | Uint8Array | undefined;
 export type SqlParams = readonly SqlParam[] | Readonly<Record<string, SqlParam>>;
 
+/** JSON text, or the bytes of `pack`. */
+export type Packed = string | Uint8Array;
+
+/** The bytes of the large values that `pack` has met. */
+interface Attachment {
+  readonly parts: Uint8Array[];
+  length: number;
+}
+
+/** The first byte of a value with an attachment. No JSON parser accepts it. */
+export const PACKED_MARK = 0;
+const ATTACHED_LENGTH_MIN = 1024;
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 const SAFE_MIN = -SAFE_MAX;
 const DEPTH_MAX = 100;
@@ -64,24 +77,58 @@ export function stringify(value: unknown): string {
   return JSON.stringify(tagged(value, 0));
 }
 
-function tagged(value: unknown, depth: number): unknown {
-  if (typeof value === "string" || typeof value === "boolean" || value === null) return value;
+/**
+ * Like `stringify`, but blobs and texts from 1 KiB are attached as bytes, which spares them base64 and
+ * escapes. If there are any, the result is `PACKED_MARK`, the JSON, a newline and the attachment.
+ */
+export function pack(value: unknown): string | Buffer {
+  const attachment: Attachment = { parts: [], length: 0 };
+  const json = JSON.stringify(tagged(value, 0, attachment));
+  if (attachment.length === 0) return json;
+  return Buffer.concat([Buffer.from(`\0${json}\n`), ...attachment.parts]);
+}
+
+/** Also reads plain JSON. The result shares no memory with the argument. */
+export function unpack(packed: Packed): unknown {
+  if (typeof packed === "string") return parse(packed);
+  const bytes = asBuffer(packed);
+  if (bytes[0] !== PACKED_MARK) return parse(bytes.toString());
+  const end = bytes.indexOf("\n");
+  return untagged(JSON.parse(bytes.toString("utf8", 1, end)), bytes.subarray(end + 1));
+}
+
+function attach(tag: "bytes" | "text", bytes: Uint8Array, attachment: Attachment): unknown {
+  const start = attachment.length;
+  attachment.parts.push(bytes);
+  attachment.length += bytes.length;
+  return { $: [tag, start, attachment.length] };
+}
+
+function tagged(value: unknown, depth: number, attachment?: Attachment): unknown {
+  if (typeof value === "string") {
+    // UTF-8 cannot represent a lone surrogate.
+    const isAttached =
+      attachment && value.length >= ATTACHED_LENGTH_MIN && value.search(LONE_SURROGATE) < 0;
+    return isAttached ? attach("text", Buffer.from(value), attachment) : value;
+  }
+  if (typeof value === "boolean" || value === null) return value;
   if (typeof value === "number") {
     if (Object.is(value, -0)) return { $: ["number", "-0"] };
     return Number.isFinite(value) ? value : { $: ["number", String(value)] };
   }
   if (depth > DEPTH_MAX) throw invalid(`a value is circular or deeper than ${DEPTH_MAX} levels`);
-  if (Array.isArray(value)) return value.map((item) => tagged(item, depth + 1));
+  if (Array.isArray(value)) return value.map((item) => tagged(item, depth + 1, attachment));
   if (typeof value === "bigint") return { $: ["bigint", String(value)] };
   if (value === undefined) return { $: ["undefined"] };
   if (types.isUint8Array(value)) {
-    const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
-    return { $: ["blob", bytes.toString("base64")] };
+    if (attachment && value.length >= ATTACHED_LENGTH_MIN)
+      return attach("bytes", value, attachment);
+    return { $: ["blob", asBuffer(value).toString("base64")] };
   }
   if (!isPlainObject(value)) {
     throw invalid(`type ${typeName(value)} cannot be replicated: use JSON, bigints and buffers`);
   }
-  const object = mapValues(value, (item) => tagged(item, depth + 1));
+  const object = mapValues(value, (item) => tagged(item, depth + 1, attachment));
   return "$" in object ? { $: ["object", Object.entries(object)] } : object;
 }
 
@@ -90,13 +137,19 @@ export function parse(text: string): unknown {
   return text.includes('{"$":') ? untagged(value) : value;
 }
 
-function untagged(value: unknown): unknown {
+function untagged(value: unknown, attached?: Buffer): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map(untagged);
-  if (!("$" in value)) return mapValues(value, untagged);
+  if (Array.isArray(value)) return value.map((item) => untagged(item, attached));
+  if (!("$" in value)) return mapValues(value, (item) => untagged(item, attached));
   const [tag, content] = value.$ as [string, string];
   if (tag === "number") return Number(content);
   if (tag === "bigint") return BigInt(content);
   if (tag === "blob") return Buffer.from(content, "base64");
-  return tag === "object" ? Object.fromEntries(untagged(content) as []) : undefined;
+  if (attached && (tag === "text" || tag === "bytes")) {
+    const [, start, end] = value.$ as [string, number, number];
+    const bytes = attached.subarray(start, end);
+    // A view would be unaligned, and would keep its neighbours alive.
+    return tag === "text" ? bytes.toString() : Buffer.from(bytes);
+  }
+  return tag === "object" ? Object.fromEntries(untagged(content, attached) as []) : undefined;
 }

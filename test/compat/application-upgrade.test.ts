@@ -42,17 +42,20 @@ async function openDefined(build: Build, env: Environment, version = 1): Promise
 
 async function openSqlite(build: Build, env: Environment): Promise<Node> {
   const library = build === "previous" ? await importReleased<typeof sqlite>("sqlite") : sqlite;
-  const add = (tx: Transaction, key: string) => tx.execute("INSERT INTO t VALUES (?)", [key]);
+  // A member that misread such a blob would fail the table's check.
+  const blob = Buffer.alloc(2_000, 1);
+  const add = (tx: Transaction, [key, value]: [string, Buffer]) =>
+    tx.execute("INSERT INTO t VALUES (?, ?)", [key, value]);
   const db = await library.openSqlite({
     env,
-    migrations: ["CREATE TABLE t (k)"],
+    migrations: ["CREATE TABLE t (k, v NOT NULL CHECK (length(v) = 2000))"],
     transactions: { add },
   });
   onTestFinished(() => db.close());
   return {
     replicator: db.replicator,
-    add: (requestId) => db.transaction("add", requestId, { requestId }),
-    refuse: (requestId) => db.execute("INSERT INTO t VALUES (json('{'))", [], { requestId }),
+    add: (requestId) => db.transaction("add", [requestId, blob], { requestId }),
+    refuse: (requestId) => db.execute("INSERT INTO t VALUES (json('{'), ?)", [blob], { requestId }),
     keys: async () => (await db.query("SELECT k FROM t ORDER BY rowid")).map(({ k }) => k),
     close: () => db.close(),
   };

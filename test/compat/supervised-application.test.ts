@@ -160,3 +160,26 @@ it(`UP-1 WR-4 the application moves between members on ${PREVIOUS_RELEASE} and o
   await checkLedger(machines, upgraded);
   expect(machines.flatMap(({ runs }) => runs.flatMap((run) => run.printed("refused")))).toEqual([]);
 });
+
+it(`a node serves large values to its drivers, and refuses those of ${PREVIOUS_RELEASE} by name`, {
+  ...requires("history"),
+}, async () => {
+  const script = `const db = require("better-sqlite3")("app.db");
+    const values = [require("crypto").randomBytes(200_000), '\\n"\\u00f6'.repeat(50_000)];
+    db.exec("CREATE TABLE IF NOT EXISTS t (b, s); DELETE FROM t");
+    const insert = db.prepare("INSERT INTO t VALUES (?, ?) RETURNING b, s").raw();
+    const write = () => assert.deepStrictEqual(insert.get(values), values);
+    // The first calls take the socket, and later ones the pipes.
+    for (let round = 0; round < 8; round += 1) {
+      write();
+      db.transaction(() => [write(), write()])();
+    }
+    assert.deepStrictEqual(db.prepare("SELECT * FROM t").raw().all(), Array(24).fill(values));
+    console.log("intact");`;
+  const machine = new Machine();
+  await machine.run(["node", "-e", `${script} setInterval(() => {}, 1000)`]).prints("intact");
+  const preload = path.join(await buildReleased(), "../../../lib/register.js");
+  const released = machine.node(["--import", preload, "-e", script]);
+  expect(await released.exited).not.toBe(0);
+  expect(released.err).toContain("is of another release of nornic-replication");
+});

@@ -2,16 +2,26 @@
  * The format of log entries. The data of a command is a random seed, the caller's time zone in one
  * byte, the sender's SQLite version in three, and the body as JSON. A chunk of an adopted or imported
  * file follows after a newline. So does the transcript in the commit of a follower, until the leader
- * has executed it.
+ * has executed it. From format level 14, a body with the application's values may be that of `pack`.
  */
 
 import { crc32 } from "node:zlib";
 import { isSafeCount } from "../../base/index.js";
 import type { Rejection } from "../errors.js";
-import { narrow, parse, type Row, type SqlParams, type SqlValue, stringify } from "../values.js";
+import {
+  narrow,
+  PACKED_MARK,
+  pack,
+  type Row,
+  type SqlParams,
+  type SqlValue,
+  stringify,
+  unpack,
+} from "../values.js";
 import type { Batch, ROLLED_BACK } from "./batch.js";
 import { type FlagChanges, isFlagChanges } from "./client-flags.js";
 import {
+  ATTACHMENTS_LEVEL,
   type ConnectionState,
   type Counters,
   decodeExecution,
@@ -28,6 +38,7 @@ export const SEED_BYTES = 16;
 export const HEADER_BYTES = SEED_BYTES + 4;
 const COMMIT_PREFIX = '["commit"';
 const CALL_PREFIX = '["call"';
+const PACKED_KINDS = ["sql", "statement", "commit", "call"];
 
 export type CommandBody =
   | readonly [kind: "sql", statements: readonly (readonly [sql: string, params: SqlParams])[]]
@@ -114,13 +125,26 @@ export function senderVersion(data: Buffer): string {
   return `${data[SEED_BYTES + 1]}.${data[SEED_BYTES + 2]}.${data[SEED_BYTES + 3]}`;
 }
 
-export function encodeCommand(header: Buffer, body: CommandBody, chunk?: Uint8Array): Buffer {
-  const json = stringify(body);
-  if (chunk !== undefined) return Buffer.concat([header, Buffer.from(`${json}\n`), chunk]);
-  const data = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(json));
+/** @param level - the format level that the sender has applied */
+export function encodeCommand(
+  header: Buffer,
+  body: CommandBody,
+  chunk?: Uint8Array,
+  level = 0,
+): Buffer {
+  if (chunk !== undefined)
+    return Buffer.concat([header, Buffer.from(`${stringify(body)}\n`), chunk]);
+  const mayPack = level >= ATTACHMENTS_LEVEL && PACKED_KINDS.includes(body[0]);
+  const packed = mayPack ? pack(body) : stringify(body);
+  if (typeof packed !== "string") return Buffer.concat([header, packed]);
+  const data = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(packed));
   data.set(header);
-  data.write(json, HEADER_BYTES);
+  data.write(packed, HEADER_BYTES);
   return data;
+}
+
+export function isPackedCommand(data: Buffer): boolean {
+  return data[HEADER_BYTES] === PACKED_MARK;
 }
 
 /** Equal for a retry through another node, whose header differs. */
@@ -130,23 +154,33 @@ export function commandChecksum(data: Buffer): number {
   return crc32(data.subarray(HEADER_BYTES));
 }
 
+/** Also true for a retry across `ATTACHMENTS_LEVEL`, which encodes the same command differently. */
+export function hasChecksum(data: Buffer, checksum: number): boolean {
+  if (commandChecksum(data) === checksum) return true;
+  const { body, chunk } = decodeCommand(SQLITE_COMMAND, data) as SqliteCommand;
+  const level = isPackedCommand(data) ? 0 : ATTACHMENTS_LEVEL;
+  const other = encodeCommand(data.subarray(0, HEADER_BYTES), body, chunk, level);
+  return commandChecksum(other) === checksum;
+}
+
 /** Recognizes the call of a transaction function without parsing it. */
 export function isCall(data: Buffer): boolean {
   return hasPrefix(data, CALL_PREFIX);
 }
 
 function hasPrefix(data: Buffer, prefix: string): boolean {
-  return data.toString("latin1", HEADER_BYTES, HEADER_BYTES + prefix.length) === prefix;
+  const start = HEADER_BYTES + Number(isPackedCommand(data));
+  return data.toString("latin1", start, start + prefix.length) === prefix;
 }
 
 /** @returns undefined if the command is malformed */
 export function decodeCommand(type: number, data: Buffer): SqliteCommand | undefined {
   if (type === EXECUTED_COMMAND) return decodeExecuted(data);
   if (type !== SQLITE_COMMAND) return undefined;
-  const end = data.indexOf(0x0a, HEADER_BYTES);
+  const end = isPackedCommand(data) ? -1 : data.indexOf(0x0a, HEADER_BYTES);
   const chunk = end < 0 ? undefined : data.subarray(end + 1);
   try {
-    const body = parse(data.toString("utf8", HEADER_BYTES, end < 0 ? data.length : end));
+    const body = unpack(data.subarray(HEADER_BYTES, end < 0 ? data.length : end));
     return isBody(body, chunk !== undefined) ? { body, data, chunk } : undefined;
   } catch {
     return undefined;
@@ -170,7 +204,7 @@ export function loggedStatements({
 }: SqliteCommand): readonly (readonly [sql: string, params: SqlParams, ...unknown[]])[] {
   if (body[0] === "sql") return body[1];
   if (body[0] === "statement") return [[body[1], body[2]]];
-  const steps = execution?.transcript?.steps.map((text) => parse(text) as Step) ?? [];
+  const steps = execution?.transcript?.steps.map((step) => unpack(step) as Step) ?? [];
   return steps.filter(([sql]) => !SCHEMA_RELOAD.includes(sql));
 }
 

@@ -1,21 +1,27 @@
 /**
  * The format of a command that the leader has executed before logging it. Its data is one byte that
  * says whether the rest is deflated, the length of the `Execution` in four bytes, the `Execution` as
- * JSON, and the data of the client's command.
+ * JSON, and the data of the client's command. If a step has an attachment, the JSON has only the size
+ * of the steps, which follow it; see `joinSteps`.
  */
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
 import { isSafeCount } from "../../base/index.js";
 import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
 import type { Rejection } from "../errors.js";
-import type { SqlParams } from "../values.js";
+import type { Packed, SqlParams } from "../values.js";
 
 /** The first format level with such commands, and with connections. */
 export const EXECUTE_FIRST_LEVEL = 9;
 export const EXECUTED_COMMAND = 130;
+/** The first format level at which commands and steps can have attachments; see `pack`. */
+export const ATTACHMENTS_LEVEL = 14;
 
 const PREFIX_BYTES = 5;
 const DEFLATE_BYTES_MIN = 64 * 1024;
+const NEWLINE = 0x0a;
+const SAMPLES = 32;
+const SAMPLE_BYTES_MAX = 1024;
 
 /** The pragmas that change the effect of a write, with their defaults. */
 export const FLAG_DEFAULTS = {
@@ -55,7 +61,7 @@ export interface Transcript {
   readonly seed: string;
   readonly state?: ConnectionState | undefined;
   /** The encoded `Step`s. */
-  readonly steps: readonly string[];
+  readonly steps: readonly Packed[];
 }
 
 export interface Execution {
@@ -101,27 +107,78 @@ export const STALE: Rejection = {
 };
 
 export function encodeExecution(execution: Execution, data: Uint8Array): Buffer {
-  const json = JSON.stringify(execution);
+  const { transcript } = execution;
+  const parts = transcript?.steps.some(hasAttachment) ? joinSteps(transcript.steps) : [];
+  const steps = parts.reduce((sum, { length }) => sum + length, 0);
+  const json = JSON.stringify(
+    steps === 0 ? execution : { ...execution, transcript: { ...transcript, steps } },
+  );
   const jsonBytes = Buffer.byteLength(json);
-  const plain = Buffer.allocUnsafe(PREFIX_BYTES + jsonBytes + data.length);
-  const isDeflated = jsonBytes >= DEFLATE_BYTES_MIN || plain.length > COMMAND_DATA_BYTES_MAX;
-  plain[0] = Number(isDeflated);
+  let used = PREFIX_BYTES + jsonBytes;
+  const plain = Buffer.allocUnsafe(used + steps + data.length);
   plain.writeUInt32BE(jsonBytes, 1);
   plain.write(json, PREFIX_BYTES);
-  plain.set(data, PREFIX_BYTES + jsonBytes);
+  for (const part of [...parts, data]) {
+    plain.set(part, used);
+    used += part.length;
+  }
+  // The same values take up to twice as much as JSON.
+  const isLarge = jsonBytes + 2 * steps >= DEFLATE_BYTES_MIN;
+  const isDeflated =
+    plain.length > COMMAND_DATA_BYTES_MAX || (isLarge && isCompressible(plain.subarray(1)));
+  plain[0] = Number(isDeflated);
   if (!isDeflated) return plain;
   return Buffer.concat([plain.subarray(0, 1), deflateRawSync(plain.subarray(1), { level: 1 })]);
+}
+
+/**
+ * Deflate is slowest where it saves least, as on images. The samples are spread over the data, and
+ * compressed together, so that they also reveal a repeated value.
+ */
+export function isCompressible(bytes: Buffer): boolean {
+  const stride = Math.floor(bytes.length / SAMPLES);
+  const length = Math.min(SAMPLE_BYTES_MAX, stride >> 3);
+  const samples = Buffer.concat(
+    Array.from({ length: SAMPLES }, (_, at) => bytes.subarray(at * stride, at * stride + length)),
+  );
+  return deflateRawSync(samples, { level: 1 }).length < 0.9 * samples.length;
+}
+
+export function hasAttachment(step: Packed): boolean {
+  return typeof step !== "string";
+}
+
+/** A step in JSON is a line. One with an attachment follows a line with `#` and its size. */
+export function joinSteps(steps: readonly Packed[]): Uint8Array[] {
+  return steps.flatMap((step) =>
+    typeof step === "string" ? Buffer.from(`${step}\n`) : [Buffer.from(`#${step.length}\n`), step],
+  );
+}
+
+export function splitSteps(bytes: Buffer): Packed[] {
+  const steps: Packed[] = [];
+  let start = 0;
+  for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, start)) {
+    const line = bytes.toString("utf8", start, end);
+    const size = /^#\d+$/.test(line) ? Number(line.slice(1)) : 0;
+    start = end + 1 + size;
+    steps.push(size === 0 ? line : bytes.subarray(end + 1, start));
+  }
+  return steps;
 }
 
 /** @returns undefined if the data is malformed */
 export function decodeExecution(bytes: Buffer): { execution: Execution; data: Buffer } | undefined {
   try {
-    const data =
-      bytes[0] === 1
-        ? Buffer.concat([bytes.subarray(0, 1), inflateRawSync(bytes.subarray(1))])
-        : bytes;
-    const end = PREFIX_BYTES + data.readUInt32BE(1);
-    const execution: Execution = JSON.parse(data.toString("utf8", PREFIX_BYTES, end));
+    const data = bytes[0] === 1 ? inflateRawSync(bytes.subarray(1)) : bytes.subarray(1);
+    const start = PREFIX_BYTES - 1;
+    let end = start + data.readUInt32BE();
+    const execution = JSON.parse(data.toString("utf8", start, end));
+    const steps: unknown = execution.transcript?.steps;
+    if (isSafeCount(steps)) {
+      execution.transcript.steps = splitSteps(data.subarray(end, end + steps));
+      end += steps;
+    }
     return isSafeCount(execution.index) ? { execution, data: data.subarray(end) } : undefined;
   } catch {
     return undefined;

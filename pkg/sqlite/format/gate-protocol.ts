@@ -4,6 +4,7 @@ import type { Position } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Rejection } from "../errors.js";
 import { SQLITE_LIMITS } from "../limits.js";
+import type { Packed } from "../values.js";
 import type { ConnectionState } from "./execution.js";
 import type { TimeZone } from "./time-zone.js";
 
@@ -52,6 +53,9 @@ export type StatementRequest = {
   /** A read may stop after this many rows. */
   readonly rowsMax?: number;
 };
+
+/** A statement for the writer of the caller's node, which is not limited to JSON. */
+export type LocalStatement = Omit<StatementRequest, "params"> & { readonly params: Packed };
 
 export type KeepaliveRequest = {
   readonly kind: "keepalive";

@@ -101,7 +101,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.path = machine.file;
     this.#deps = deps;
     this.floor = new FloorGate({ ...deps, format: () => machine.format() });
-    this.#sender = new Sender(replicator, header);
+    this.#sender = new Sender(replicator, header, () => machine.format().level);
     this.#outerWrites = new OuterWrites(deps.timers);
     this.importer = new Importer({ ...deps, floor: this.floor, sender: this.#sender });
     this.#setup = new Setup({ ...deps, sender: this.#sender });

@@ -16,6 +16,7 @@ import {
   type Grant,
   type KeepaliveResponse,
   type LocalBegin,
+  type LocalStatement,
   lostResponse,
   lostTransaction,
   type StatementRequest,
@@ -23,7 +24,7 @@ import {
 } from "../format/gate-protocol.js";
 import { type TimeZone, zoneByte } from "../format/time-zone.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
-import { parse, type SqlParams, stringify } from "../values.js";
+import { pack, parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
 import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
 
@@ -147,10 +148,15 @@ export class LeaderTransaction {
     values: SqlParams = [],
     rowsMax?: number,
   ): Promise<PackedResult> {
-    const params = stringify(values);
-    const bytes = Buffer.byteLength(sql) + Buffer.byteLength(params);
+    const packed = pack(values);
+    const isForGate = this.#place.name === "leader";
+    const params = isForGate && typeof packed !== "string" ? stringify(values) : packed;
+    // The gate takes only JSON. Its base64 must not count, or the limit would depend on the writer.
+    const bytes =
+      Buffer.byteLength(sql) +
+      Math.max(Buffer.byteLength(packed), Math.floor(Buffer.byteLength(params) * 0.75));
     if (bytes > ENTRY_LIMITS.resultBytesMax) {
-      const message = `the statement has ${bytes} bytes and was not run; the limit is 16 MiB, and a blob counts 4/3 of its size: split the value`;
+      const message = `the statement has ${bytes} bytes and was not run; the limit is 16 MiB: split the value`;
       throw new ReplicationError("TOO_LARGE", message);
     }
     const request = { kind, id: this.#id, sql, params, ...(rowsMax && { rowsMax }) };
@@ -247,16 +253,16 @@ export class LeaderTransaction {
     this.#keepAlive(id);
   }
 
-  async #run(request: StatementRequest): Promise<StatementResponse> {
+  async #run(request: LocalStatement): Promise<StatementResponse> {
     invariant(this.#place.name !== "granted", "a statement follows its begin on a writer");
-    if (this.#place.name === "leader") return this.#callWriter(request);
+    if (this.#place.name === "leader") return this.#callWriter(request as StatementRequest);
     const response = await this.#runLocally(request);
     if (typeof response === "string" || response.message !== lostTransaction().message)
       return response;
     throw await this.#askForLoss();
   }
 
-  async #runLocally(request: StatementRequest): Promise<StatementResponse> {
+  async #runLocally(request: LocalStatement): Promise<StatementResponse> {
     const { directResponse } = this;
     this.directResponse = undefined;
     if (this.#hasOtherLeader()) this.#lose();

@@ -1,6 +1,7 @@
 import { expect, it } from "vitest";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Replicator } from "../../replication/index.js";
+import { commandChecksum, encodeCommand, HEADER_BYTES } from "../format/command.js";
 import { DISPLACED } from "../format/execution.js";
 import { Sender } from "./sender.js";
 
@@ -15,10 +16,26 @@ it.each([
     if (attempts.push(String(data)) > 1) return { result: "[0,null]" };
     throw new ReplicationError(DISPLACED.code, DISPLACED.message);
   };
-  const sender = new Sender({ apply } as unknown as Replicator, Buffer.alloc(0));
+  const sender = new Sender({ apply } as unknown as Replicator, Buffer.alloc(0), () => 13);
   const outcomes = await Promise.allSettled(
     calls.map((one) => sender.send(Buffer.from(one), {}, claim)),
   );
   expect(attempts.slice(1)).toEqual(expected);
   expect(outcomes[0]?.status).toBe(expected.includes("a") ? "fulfilled" : "rejected");
 });
+
+it.each([
+  [13, 14],
+  [14, 13],
+])(
+  "accepts at level %i the retry of a large write of level %i, but not another",
+  async (now, first) => {
+    const header = Buffer.alloc(HEADER_BYTES);
+    const body = (fill: number) => ["sql", [["SELECT ?", [Buffer.alloc(2_000, fill)]]]] as const;
+    const checksum = commandChecksum(encodeCommand(header, body(1), undefined, first));
+    const apply = async () => ({ replayed: true, result: `[${checksum},7]` });
+    const sender = new Sender({ apply } as unknown as Replicator, header, () => now);
+    expect(await sender.send(sender.encode(body(1)))).toMatchObject({ result: 7 });
+    await expect(sender.send(sender.encode(body(2)))).rejects.toThrow("used for another request");
+  },
+);

@@ -10,8 +10,8 @@ import { fromRejection } from "../errors.js";
 import { ownTimeZone } from "../file/time-zone.js";
 import {
   type CommandBody,
-  commandChecksum,
   encodeCommand,
+  hasChecksum,
   SQLITE_COMMAND,
   setCallerZone,
 } from "../format/command.js";
@@ -33,14 +33,17 @@ export class Sender {
   beforeCommit: (() => Promise<void> | undefined) | undefined;
   readonly #replicator: Replicator;
   readonly #header: Buffer;
+  readonly #level: () => number;
   /** Counts the writes without a claim. Those with one come from connections, one at a time. */
   #pipelined = 0;
   readonly #idPrefix: string;
   #ids = 0;
 
-  constructor(replicator: Replicator, header: Buffer) {
+  /** @param level - the format level that this node has applied */
+  constructor(replicator: Replicator, header: Buffer, level: () => number) {
     this.#replicator = replicator;
     this.#header = header;
+    this.#level = level;
     this.#idPrefix = createHash("sha256").update(header).digest("base64").slice(0, 12);
   }
 
@@ -51,12 +54,12 @@ export class Sender {
   }
 
   encode(body: CommandBody, chunk?: Uint8Array, zone = ownTimeZone()): Buffer {
-    const data = encodeCommand(this.#header, body, chunk);
+    const data = encodeCommand(this.#header, body, chunk, this.#level());
     setCallerZone(data, zone);
     if (data.length <= COMMAND_DATA_BYTES_MAX) return data;
     throw new ReplicationError(
       "TOO_LARGE",
-      `the write has ${data.length} bytes and was not applied; the limit is ${COMMAND_DATA_BYTES_MAX / 2 ** 20} MiB, and a blob counts 4/3 of its size: split the write`,
+      `the write has ${data.length} bytes and was not applied; the limit is ${COMMAND_DATA_BYTES_MAX / 2 ** 20} MiB: split the write`,
     );
   }
 
@@ -79,7 +82,7 @@ export class Sender {
         const receipt = await this.#replicator.apply({ type: SQLITE_COMMAND, data }, options);
         const { index, term, durability, replayed } = receipt;
         const [checksum, result] = parse(receipt.result as string) as [number, T];
-        if (replayed && checksum !== commandChecksum(data)) throw fromRejection(KEY_REUSED);
+        if (replayed && !hasChecksum(data, checksum)) throw fromRejection(KEY_REUSED);
         return { index, term, durability, replayed, result };
       } catch (error) {
         if (!(error instanceof ReplicationError)) throw error;

@@ -2,9 +2,9 @@ import { messageOf } from "../../base/message-of.js";
 import { ReplicationError } from "../../replication/errors.js";
 import {
   type LocalBegin,
+  type LocalStatement,
   lostResponse,
   lostTransaction,
-  type StatementRequest,
   type StatementResponse,
 } from "../format/gate-protocol.js";
 import { LOCAL_RULES } from "../format/local-rules.js";
@@ -28,7 +28,7 @@ export function localHandlers(writer: () => Writer) {
     },
 
     /** Never throws. */
-    localStatement(request: StatementRequest): StatementResponse {
+    localStatement(request: LocalStatement): StatementResponse {
       if (!isOpen(request.id)) return lostResponse();
       try {
         return writer().statements.count(() => writer().speculate((one) => one.statement(request)));

@@ -1,12 +1,14 @@
 import { createCipheriv } from "node:crypto";
+import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
+import { seededRandom } from "../../../test/support/index.js";
 import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
 import { decodeEntry } from "../../state-machine/decode-entry.js";
 import { selectColumn, withConnection } from "../file/connection.js";
-import { decodeCommand, loggedStatements } from "../format/command.js";
+import { decodeCommand, isPackedCommand, loggedStatements } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { stringify } from "../values.js";
+import { pack } from "../values.js";
 
 const STATE = { lastInsertRowid: "0", changes: 0, toggled: [] };
 const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);
@@ -31,9 +33,7 @@ function pairAt(level: number) {
   apply([next().level(level)]);
   execute(command(["migrate", 1, SCHEMA]));
   const run = (sql: string, params = [], kind = /s0$/.test(sql) ? "control" : "statement") =>
-    leader.writer.speculate((one) =>
-      one.statement({ kind, id: "a", sql, params: stringify(params) }),
-    );
+    leader.writer.speculate((one) => one.statement({ kind, id: "a", sql, params: pack(params) }));
   return {
     leader,
     follower,
@@ -143,6 +143,19 @@ it("commits temporary objects that are dropped in time, or that concern no ordin
   expect(commit().outcome).toBe(0);
 });
 
+it("counts attached bytes toward the size before compression, except those of a failed statement", () => {
+  const { transcriptCharsMax } = SQLITE_LIMITS;
+  onTestFinished(() => void Object.assign(SQLITE_LIMITS, { transcriptCharsMax }));
+  Object.assign(SQLITE_LIMITS, { transcriptCharsMax: 25_000 });
+  const { begin, run } = pairAt(14);
+  begin();
+  const codes = [0, 0, 1, 1, 2, 3].map(
+    (key) => run("INSERT INTO t (v) SELECT ? WHERE length(?)", [key, Buffer.alloc(10_000)]).code,
+  );
+  const failed = "CONSTRAINT_VIOLATED";
+  expect(codes).toEqual([failed, failed, undefined, failed, undefined, "TOO_LARGE"]);
+});
+
 it("rolls back to a savepoint in a transaction that has reached its limit", () => {
   const { transcriptCharsMax } = SQLITE_LIMITS;
   onTestFinished(() => void Object.assign(SQLITE_LIMITS, { transcriptCharsMax }));
@@ -161,35 +174,132 @@ it("rolls back to a savepoint in a transaction that has reached its limit", () =
   expect(column("SELECT v FROM o")).toEqual([["outer"], ["outer"]]);
 });
 
-it("refuses the large statement with which a transaction exceeds an entry, and commits the rest", () => {
-  const { begin, run, commit, column } = pairAt(12);
-  const bytes = noise();
-  begin();
-  const responses = Array.from({ length: 17 }, () =>
-    run("INSERT INTO blobs VALUES (?)", [bytes(1e6)]),
-  );
-  expect(responses.at(-1)).toMatchObject({
-    code: "TOO_LARGE",
-    message: expect.stringMatching(/not run.* 1[67]\.\d+ MiB in the log.* limit is 16 MiB: split/),
-    hasEnded: false,
-  });
-  expect(commit().outcome).toBe(0);
-  expect(column("SELECT count(*) FROM blobs")).toEqual([[16], [16]]);
-});
-
-it("refuses a small statement only when the commit would fail, and soon after that", () => {
-  const { leader, begin, run, commit } = pairAt(12);
-  const insert = (rows: number): number => {
+it.each([13, 14])(
+  "refuses at level %i the large statement that exceeds an entry, and commits the rest",
+  (level) => {
+    const { begin, run, commit, column } = pairAt(level);
     const bytes = noise();
     begin();
-    for (let row = 0; row < rows; row += 1)
-      if (run("INSERT INTO blobs VALUES (?)", [bytes(2_000)]).code === "TOO_LARGE") return row;
-    return rows;
+    const responses = Array.from({ length: 17 }, () =>
+      run("INSERT INTO blobs VALUES (?)", [bytes(1e6)]),
+    );
+    expect(responses.at(-1)).toMatchObject({
+      code: "TOO_LARGE",
+      message: expect.stringMatching(
+        /not run.* 1[67]\.\d+ MiB in the log.* limit is 16 MiB: split/,
+      ),
+      hasEnded: false,
+    });
+    expect(commit().outcome).toBe(0);
+    expect(column("SELECT count(*) FROM blobs")).toEqual([[16], [16]]);
+  },
+);
+
+it.each([13, 14])(
+  "refuses at level %i a small statement only when the commit would fail, and soon after that",
+  (level) => {
+    const { leader, begin, run, commit } = pairAt(level);
+    const insert = (rows: number): number => {
+      const bytes = noise();
+      begin();
+      for (let row = 0; row < rows; row += 1)
+        if (run("INSERT INTO blobs VALUES (?)", [bytes(2_000)]).code === "TOO_LARGE") return row;
+      return rows;
+    };
+    const accepted = insert(10_000);
+    expect(accepted).toBeLessThan(10_000);
+    const [, mib] = /rolled back.* (16\.\d+) MiB in the log.* limit is 16 MiB/.exec(
+      commit().outcome,
+    );
+    expect(Number(mib)).toBeLessThan(16.1);
+    insert(accepted - 50);
+    expect(leader.writer.speculate((one) => one.takeTranscript()).length).toBeLessThan(2 ** 24);
+  },
+);
+
+it("replays generated transactions with large values as a plain database runs them", () => {
+  const random = seededRandom(Number(process.env.SIM_SEED ?? 1));
+  const bytes = noise();
+  const pick = <T>(options: readonly T[]): T => options[random.below(options.length)];
+  const value = () => {
+    const length = pick([0, 9, 1_023, 1_024, 1_025, 5_000, 70_000]);
+    const text = pick(["a", "\n#12\n", '"\\\0\t', "\ufeff\u{1f600}\u00e9", '{"$":["bytes",0,9]}']);
+    return pick([
+      bytes(length),
+      Buffer.alloc(length, text),
+      text.repeat(length / text.length),
+      1.5,
+    ]);
   };
-  const accepted = insert(10_000);
-  expect(accepted).toBeLessThan(10_000);
-  const [, mib] = /rolled back.* (16\.\d+) MiB in the log.* limit is 16 MiB/.exec(commit().outcome);
-  expect(Number(mib)).toBeLessThan(16.1);
-  insert(accepted - 50);
-  expect(leader.writer.speculate((one) => one.takeTranscript()).length).toBeLessThan(2 ** 24);
+  const { leader, follower, begin, run, commit, execute, raise, column } = pairAt(13);
+  const plain = new Database(":memory:");
+  const schema = "CREATE TABLE large (k UNIQUE, v, w)";
+  const rows =
+    "SELECT format('%s %s %s %s %s', k, typeof(v), hex(v), typeof(w), hex(w)) FROM large";
+  plain.exec(schema);
+  execute(sqlCommand(schema));
+  for (let round = 0; round < 40; round += 1) {
+    const recorded = [];
+    let savepoints = 0;
+    plain.exec("BEGIN; DELETE FROM large");
+    begin("DELETE FROM large");
+    for (let step = 0; step < 12; step += 1) {
+      // Another entry interrupts the transaction, which the leader then repeats.
+      if (round >= 4 && random.below(12) === 0) raise(14);
+      const control = pick(["SAVEPOINT", "ROLLBACK TO", "RELEASE", "", "", "", "", ""]);
+      if (control === "SAVEPOINT" || (control && savepoints > 0)) {
+        savepoints += Number(control === "SAVEPOINT") - Number(control === "RELEASE");
+        plain.exec(`${control} s0`);
+        expect(run(`${control} s0`)).toBe("[0,0]");
+        continue;
+      }
+      const params = [random.below(8), value(), value()];
+      const { changes } = plain.prepare("INSERT OR IGNORE INTO large VALUES (?, ?, ?)").run(params);
+      const { code } = run("INSERT INTO large VALUES (?, ?, ?)", params);
+      expect(code).toBe(changes === 1 ? undefined : "CONSTRAINT_VIOLATED");
+      if (changes === 1) recorded.push(params);
+    }
+    plain.exec("COMMIT");
+    // A follower's commit carries its transcript.
+    const chunk = round % 2 ? leader.writer.speculate((one) => one.takeTranscript()) : undefined;
+    const { entry, outcome } = chunk ? execute(command(["commit", 0], chunk), "a") : commit();
+    expect(outcome).toBe(0);
+    const { type, data } = decodeEntry(entry);
+    const logged = loggedStatements(decodeCommand(type, data)).map(([, params]) => params);
+    const hex = (list) => list.map((one) => (Buffer.isBuffer(one) ? [one.toString("hex")] : one));
+    expect(logged.filter(({ length }) => length > 0).map(hex)).toEqual(recorded.map(hex));
+    const expected = plain.prepare(rows).pluck().all();
+    expect(column(rows)).toEqual([expected, expected]);
+  }
+  expect(follower.writer.status().format.level).toBe(14);
 });
+
+it("logs a blob at its size, and deflates a transaction only if it shrinks", () => {
+  const bytes = noise();
+  const logged = (level: number, values: readonly Buffer[]): Buffer => {
+    const { begin, run, commit } = pairAt(level);
+    begin();
+    for (const value of values) run("INSERT INTO blobs VALUES (?)", [value]);
+    return decodeEntry(commit().entry).data;
+  };
+  const random = logged(14, [bytes(500_000)]);
+  expect([random[0], Math.floor(random.length / 1_000)]).toEqual([0, 500]);
+  for (const values of [
+    [Buffer.alloc(50_000)],
+    [bytes(200_000), Buffer.alloc(100_000, "text")],
+    Array(50).fill(bytes(10_000)),
+  ])
+    expect(logged(14, values).length).toBeLessThanOrEqual(1.02 * logged(13, values).length);
+});
+
+it.each([13, 14])(
+  "logs the attachment of a command at level %i only if all can read it",
+  (level) => {
+    const { execute, column } = pairAt(level);
+    const blob = noise()(2_000);
+    const body = ["statement", "INSERT INTO blobs VALUES (?)", [blob], STATE] as const;
+    const { type, data } = decodeEntry(execute(command(body, undefined, 14)).entry);
+    expect(isPackedCommand(decodeCommand(type, data).data)).toBe(level === 14);
+    expect(column("SELECT v FROM blobs")).toEqual([[blob], [blob]]);
+  },
+);

@@ -3,6 +3,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { FailedStatement, invalid, toRejection } from "../errors.js";
 import type { PackedResult } from "../format/command.js";
 import {
+  ATTACHMENTS_LEVEL,
   type ConnectionState,
   type Counters,
   type Execution,
@@ -15,7 +16,7 @@ import { type TimeZone, UTC } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify, classifyWrite } from "../sql/classify.js";
 import { hasWritingCall } from "../sql/writing-call.js";
-import { parse, type SqlParams, stringify } from "../values.js";
+import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.js";
 import type { Executor } from "./executor.js";
 import { TranscriptSize, transactionTooLarge } from "./transcript-size.js";
 
@@ -38,7 +39,7 @@ export class Recording {
   chars = 0;
   /** True once it has done more than change rows. */
   isIsolated: boolean;
-  readonly transcript: Transcript & { readonly steps: string[] };
+  readonly transcript: Transcript & { readonly steps: Packed[] };
   readonly #executor: Executor;
   readonly #zone: TimeZone;
   /** Undefined for a function, whose steps can span several entries. */
@@ -139,9 +140,9 @@ export class Recording {
   }
 
   /** @returns the encoded step, if the limits leave room for it */
-  #admit(step: Step): string {
-    const text = stringify(step);
-    const chars = this.chars + text.length;
+  #admit(step: Step): Packed {
+    const packed = this.#executor.level >= ATTACHMENTS_LEVEL ? pack(step) : stringify(step);
+    const chars = this.chars + packed.length;
     if (this.#size !== undefined && chars > SQLITE_LIMITS.transcriptCharsMax)
       throw transactionTooLarge("statement", "text", chars);
     if (chars > SQLITE_LIMITS.functionCharsMax) {
@@ -150,18 +151,18 @@ export class Recording {
         "the statement was not run: the statements and parameters of one function are limited to 1 GiB; split the call",
       );
     }
-    this.#size?.check(text);
-    return text;
+    this.#size?.check(packed);
+    return packed;
   }
 
-  #record(step: Step, text = stringify(step)): PackedResult {
+  #record(step: Step, packed: Packed = stringify(step)): PackedResult {
     const result = runStep(this.#executor, this.transcript, step, {
       zone: this.#zone,
       mayFail: true,
     });
-    this.chars += text.length;
-    this.#size?.add(text);
-    this.transcript.steps.push(text);
+    this.chars += packed.length;
+    this.#size?.add(packed);
+    this.transcript.steps.push(packed);
     this.checksum = crc32(stringify(result), this.checksum);
     return result;
   }
@@ -170,9 +171,9 @@ export class Recording {
 /** Repeats the steps in the open transaction. @returns the checksum of their results */
 export function replay(executor: Executor, transcript: Transcript): number {
   let checksum = 0;
-  for (const text of transcript.steps)
+  for (const step of transcript.steps)
     checksum = crc32(
-      stringify(runStep(executor, transcript, parse(text) as Step, REPLAY)),
+      stringify(runStep(executor, transcript, unpack(step) as Step, REPLAY)),
       checksum,
     );
   return checksum;

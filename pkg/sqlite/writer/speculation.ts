@@ -15,11 +15,13 @@ import {
   decodeCommand,
   encodeCommand,
   HEADER_BYTES,
+  isPackedCommand,
   narrowed,
   SEED_BYTES,
   type SqliteCommand,
 } from "../format/command.js";
 import {
+  ATTACHMENTS_LEVEL,
   type ConnectionState,
   decodeExecution,
   EXECUTE_FIRST_LEVEL,
@@ -33,14 +35,14 @@ import {
   type BeginRequest,
   type BeginResponse,
   type LocalBegin,
+  type LocalStatement,
   lostTransaction,
-  type StatementRequest,
   type StatementResponse,
 } from "../format/gate-protocol.js";
 import { LOCAL_RULES } from "../format/local-rules.js";
 import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { parse, type SqlParams, stringify } from "../values.js";
+import { parse, type SqlParams, stringify, unpack } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
 import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
@@ -146,7 +148,7 @@ export class Speculation {
     const attempts = new Map<string, string | undefined>();
     for (const entry of entries) {
       const decoded = decodeEntry(entry);
-      const command = decoded && decodeCommand(decoded.type, decoded.data);
+      const command = decoded && this.#decode(decoded);
       if (group.length > 0 && !this.#canFollow(command)) break;
       if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
       const { requestId, attempt } = decoded;
@@ -225,7 +227,7 @@ export class Speculation {
     return Uint8Array.from(chunk);
   }
 
-  statement({ id, kind, sql, params, rowsMax }: StatementRequest): StatementResponse {
+  statement({ id, kind, sql, params, rowsMax }: LocalStatement): StatementResponse {
     const { connection } = this.#applier;
     if (!LOCAL_RULES.isOwner(this.#transaction?.id, id)) throw lostTransaction();
     const { recording, clockOffsetMs = 0 } = this.#resume();
@@ -233,13 +235,20 @@ export class Speculation {
       if (kind === "control") return stringify(recording.control(sql));
       if (kind === "describe") return stringify(recording.describe(sql));
       const timeMs = this.#clock.wallMs() + clockOffsetMs;
-      return stringify(recording.run(sql, parse(params) as SqlParams, timeMs, rowsMax));
+      return stringify(recording.run(sql, unpack(params) as SqlParams, timeMs, rowsMax));
     } catch (error) {
       const rejection = this.#toFailure(error);
       const hasEnded = !connection.inTransaction;
       if (hasEnded) this.discard();
       return { ...rejection, hasEnded };
     }
+  }
+
+  /** The sender may have applied a higher level than this writer, whose replicas then need JSON. */
+  #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
+    const command = decodeCommand(type, data);
+    const isAhead = this.#applier.metadata.level < ATTACHMENTS_LEVEL && isPackedCommand(data);
+    return command && isAhead ? withBody(command, command.body) : command;
   }
 
   #open(

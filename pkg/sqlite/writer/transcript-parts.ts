@@ -1,6 +1,6 @@
 /**
  * The statements of a function may exceed the size of an entry. They are then logged in the entries
- * that directly precede the call, as one deflated text: the result and each step, on one line each.
+ * that directly precede the call, as one deflated text: the result on one line, and the steps.
  * Replicas keep the parts in a table, by log index, until the call is applied.
  */
 
@@ -13,11 +13,13 @@ import {
   EXECUTED_COMMAND,
   type Execution,
   encodeExecution,
+  isCompressible,
+  joinSteps,
+  splitSteps,
   type Transcript,
 } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 
-const NEWLINE = 0x0a;
 /** Negative numbers belong to an import. */
 const CLEAR = "DELETE FROM _nornic_chunks WHERE number >= 0";
 
@@ -28,8 +30,8 @@ export function splitTranscript(
 ): { readonly parts: Buffer[]; readonly execution: Execution } {
   const { partBytes } = SQLITE_LIMITS;
   const { seed, steps } = whole.transcript as Transcript;
-  const lines = [whole.result, ...steps].map((line) => Buffer.from(`${line}\n`));
-  const bytes = deflateRawSync(Buffer.concat(lines), { level: 1 });
+  const plain = Buffer.concat(joinSteps([String(whole.result), ...steps]));
+  const bytes = deflateRawSync(plain, { level: isCompressible(plain) ? 1 : 0 });
   const tail = envelopeTail(toTimestamp(call.timestampMs), '""');
   const parts = Array.from({ length: Math.ceil(bytes.length / partBytes) }, (_, at) => {
     const chunk = bytes.subarray(at * partBytes, (at + 1) * partBytes);
@@ -82,12 +84,7 @@ export function joinTranscript(connection: Connection, execution: Execution): Ex
 /** Adds the result and the steps that the parts hold. */
 export function withParts(execution: Execution, parts: Buffer[], bytesMax?: number): Execution {
   const bytes = inflateRawSync(Buffer.concat(parts), { maxOutputLength: bytesMax });
-  const lines: string[] = [];
-  let start = 0;
-  for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, start)) {
-    lines.push(bytes.toString("utf8", start, end));
-    start = end + 1;
-  }
+  const [result, ...steps] = splitSteps(bytes);
   const { seed } = execution.transcript as Transcript;
-  return { ...execution, result: lines[0], transcript: { seed, steps: lines.slice(1) } };
+  return { ...execution, result: result as string, transcript: { seed, steps } };
 }

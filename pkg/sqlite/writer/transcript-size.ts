@@ -1,7 +1,9 @@
 import { deflateRawSync } from "node:zlib";
 import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { hasAttachment, joinSteps } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
+import type { Packed } from "../values.js";
 
 /** The window of deflate. Shorter runs of steps would compress worse than they do in the entry. */
 const WINDOW_BYTES = 32 * 1024;
@@ -20,17 +22,19 @@ const LIMITS = {
 export class TranscriptSize {
   #deflatedBytes = 0;
   /** The steps that `#deflatedBytes` does not cover, and the end of those that it does. */
-  #pending: string[] = [];
+  #pending: Packed[] = [];
   #pendingBytes = 0;
   #window: Buffer = Buffer.alloc(0);
+  #hasAttachment = false;
 
-  add(step: string): void {
+  add(step: Packed): void {
+    this.#hasAttachment ||= hasAttachment(step);
     this.#pending.push(step);
     this.#pendingBytes += Buffer.byteLength(step);
   }
 
   /** @throws ReplicationError `TOO_LARGE` if the commit is certain to fail with this further step */
-  check(step: string): void {
+  check(step: Packed): void {
     const bytes = Buffer.byteLength(step);
     const mayExceed = (): boolean =>
       this.#deflatedBytes + this.#pendingBytes + bytes > COMMAND_DATA_BYTES_MAX;
@@ -38,26 +42,27 @@ export class TranscriptSize {
     if (this.#pendingBytes >= WINDOW_BYTES) this.#deflatePending();
     const isLarge = bytes >= WINDOW_BYTES && mayExceed();
     const total =
-      this.#deflatedBytes + (isLarge ? this.#deflate(toJson([...this.#pending, step])) : 0);
+      this.#deflatedBytes + (isLarge ? this.#deflate(this.#encode([...this.#pending, step])) : 0);
     if (total > COMMAND_DATA_BYTES_MAX + TOLERANCE_BYTES)
       throw transactionTooLarge("statement", "entry", total);
   }
 
   #deflatePending(): void {
-    const json = toJson(this.#pending);
-    this.#deflatedBytes += this.#deflate(json);
-    this.#window = Buffer.from(json.subarray(-WINDOW_BYTES));
+    const bytes = this.#encode(this.#pending);
+    this.#deflatedBytes += this.#deflate(bytes);
+    this.#window = Buffer.from(bytes.subarray(-WINDOW_BYTES));
     this.#pending = [];
     this.#pendingBytes = 0;
   }
 
-  #deflate(json: Buffer): number {
-    return deflateRawSync(json, { level: 1, dictionary: this.#window }).length;
+  #deflate(bytes: Buffer): number {
+    return deflateRawSync(bytes, { level: 1, dictionary: this.#window }).length;
   }
-}
 
-function toJson(steps: readonly string[]): Buffer {
-  return Buffer.from(JSON.stringify(steps));
+  #encode(steps: readonly Packed[]): Buffer {
+    const isJson = !this.#hasAttachment && !steps.some(hasAttachment);
+    return isJson ? Buffer.from(JSON.stringify(steps)) : Buffer.concat(joinSteps(steps));
+  }
 }
 
 export function transactionTooLarge(

@@ -88,7 +88,7 @@ it("runs maintenance statements and unusual values as SQLite does", async () => 
   }
   await expectEqual("SELECT * FROM t");
   await expectEqual("SELECT name FROM sqlite_master");
-  await expect(db.execute("UPDATE t SET a = ?", [Buffer.alloc(13 * 2 ** 20)])).rejects.toThrow(
+  await expect(db.execute("UPDATE t SET a = ?", [Buffer.alloc(2 ** 24)])).rejects.toThrow(
     "the limit is 16 MiB",
   );
   plain.close();

@@ -24,9 +24,9 @@ import type { PlainCommand } from "../../contract/entries.js";
 /** Builds commands as a node with that version of SQLite does. */
 export function commandsOf(sqliteVersion: string) {
   const header = commandHeader(Buffer.alloc(16, 7), sqliteVersion);
-  const command = (body: CommandBody, chunk?: Uint8Array): PlainCommand => ({
+  const command = (body: CommandBody, chunk?: Uint8Array, level?: number): PlainCommand => ({
     type: SQLITE_COMMAND,
-    data: encodeCommand(header, body, chunk),
+    data: encodeCommand(header, body, chunk, level),
   });
   const sqlCommand = (...batch: readonly (SqlStatement | string)[]): PlainCommand =>
     command([

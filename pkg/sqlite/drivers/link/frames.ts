@@ -1,16 +1,15 @@
-/** The messages on the socket of a data directory: JSON after its length in four bytes. */
+/** The messages on the socket of a data directory. */
 
 import type { Socket } from "node:net";
 import path from "node:path";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
+import { splitFrames, toFrame } from "../../format/frames.js";
 import type { Response } from "../../remote/protocol.js";
-import { parse, stringify } from "../../values.js";
+import { pack, stringify, unpack } from "../../values.js";
 import type { DriverCall } from "../protocol.js";
 
-const LENGTH_BYTES = 4;
-
 /** Raise it with every change of `DriverCalls`. `Hello` and the response to it never change. */
-export const LINK_VERSION = 4;
+export const LINK_VERSION = 5;
 
 /** The variable that names the launch to which a process belongs. */
 export const LAUNCH_VARIABLE = "NORNIC_LAUNCH";
@@ -47,33 +46,11 @@ export function fileForms(paths: {
 }
 
 export function writeFrame(socket: Socket, message: Hello | ClientFrame | NodeFrame): void {
-  const text = stringify(message);
-  const frame = Buffer.allocUnsafe(LENGTH_BYTES + Buffer.byteLength(text));
-  frame.writeUInt32BE(frame.write(text, LENGTH_BYTES));
-  socket.write(frame);
+  // A node of any release must understand `Hello`.
+  socket.write(toFrame(Array.isArray(message) ? pack(message) : stringify(message)));
 }
 
 /** Closes the socket if a message is malformed, or if `onMessage` throws. */
 export function readFrames<T>(socket: Socket, onMessage: (message: T) => void): void {
-  let chunks: Buffer[] = [];
-  let bytes = 0;
-  let neededBytes = LENGTH_BYTES;
-  socket.on("data", (chunk: Buffer) => {
-    chunks.push(chunk);
-    bytes += chunk.length;
-    try {
-      while (bytes >= neededBytes && !socket.destroyed) {
-        const data = chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, bytes);
-        const end = LENGTH_BYTES + data.readUInt32BE();
-        const isWhole = end <= bytes;
-        const rest = isWhole ? data.subarray(end) : data;
-        chunks = rest.length > 0 ? [rest] : [];
-        bytes = rest.length;
-        neededBytes = isWhole ? LENGTH_BYTES : end;
-        if (isWhole) onMessage(parse(data.toString("utf8", LENGTH_BYTES, end)) as T);
-      }
-    } catch {
-      socket.destroy();
-    }
-  });
+  splitFrames(socket, (message) => onMessage(unpack(message) as T));
 }

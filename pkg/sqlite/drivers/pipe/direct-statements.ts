@@ -6,7 +6,7 @@ import { toResult } from "../../session/results.js";
 import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
 import { findTableUse } from "../../sql/table-uses.js";
 import { hasWritingCall } from "../../sql/writing-call.js";
-import { checkParams, parse, type SqlParams, stringify } from "../../values.js";
+import { checkParams, pack, parse, type SqlParams } from "../../values.js";
 import { decodeResponse, encodeRequest } from "../../writer/pipe/messages.js";
 import type { LocalReader } from "../local-reader.js";
 import type { Plan } from "../plan.js";
@@ -49,7 +49,7 @@ export class DirectStatements {
     rowsMax?: number,
   ): ConnectionResult | undefined {
     const { state } = this.#reader;
-    const params = stringify(checkParams(values));
+    const params = pack(checkParams(values));
     const hasLock = state.transaction === "locked" || state.transaction === "written";
     invariant(hasLock && state.direct !== undefined, "a direct statement needs the lock");
     if (sql.length + params.length > CHARS_MAX) return undefined;

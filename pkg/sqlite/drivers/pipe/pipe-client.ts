@@ -20,12 +20,11 @@ export class PipeClient {
     }
   }
 
-  /** @returns false if the server has closed its end, and has not received the line */
-  send(line: string): boolean {
-    const bytes = Buffer.from(`${line}\n`);
+  /** @returns false if the server has closed its end, and has not received the frame */
+  send(frame: Buffer): boolean {
     try {
-      for (let sent = 0; sent < bytes.length && !this.isBroken; )
-        sent += writeSync(this.#requests, bytes, sent);
+      for (let sent = 0; sent < frame.length && !this.isBroken; )
+        sent += writeSync(this.#requests, frame, sent);
     } catch {
       this.isBroken = true;
     }

@@ -6,7 +6,7 @@ import type { Logger, Random } from "../../../runtime/index.js";
 import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
 import type { Remote } from "../../../threads/thread-calls.js";
 import { type PipeFiles, pipeFiles } from "../../writer/pipe/messages.js";
-import { type OnLine, servePipe } from "../../writer/pipe/pipe-server.js";
+import { type OnRequest, servePipe } from "../../writer/pipe/pipe-server.js";
 import type { pipeHandlers } from "../../writer/pipe/writer-pipes.js";
 
 const MKFIFO_MS_MAX = 2_000;
@@ -36,10 +36,10 @@ export class Pipes {
   }
 
   /**
-   * @param onLine - serves the pipe in this thread; otherwise the writer does
+   * @param onRequest - serves the pipe in this thread; otherwise the writer does
    * @returns undefined if there is none, so that the client must use its link
    */
-  async create(onLine?: OnLine): Promise<Pipe | undefined> {
+  async create(onRequest?: OnRequest): Promise<Pipe | undefined> {
     const { directory, writer, random, logger } = this.#deps;
     const name = Buffer.from(random.bytes(8)).toString("hex");
     const files = pipeFiles(directory, name);
@@ -51,8 +51,8 @@ export class Pipes {
     try {
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       await makeFifos(files);
-      if (onLine === undefined) await writer.call("openPipe", [files]);
-      else stopServing = servePipe(files, onLine);
+      if (onRequest === undefined) await writer.call("openPipe", [files]);
+      else stopServing = servePipe(files, onRequest);
       return { name, close };
     } catch (error) {
       close();

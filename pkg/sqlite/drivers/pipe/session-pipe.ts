@@ -4,9 +4,10 @@
  */
 
 import { ReplicationError } from "../../../replication/errors.js";
+import { toFrame } from "../../format/frames.js";
 import { type Response, toFailure } from "../../remote/protocol.js";
-import { parse, stringify } from "../../values.js";
-import type { OnLine } from "../../writer/pipe/pipe-server.js";
+import { pack, parse, stringify, unpack } from "../../values.js";
+import type { OnRequest } from "../../writer/pipe/pipe-server.js";
 import { unknownOutcome } from "../errors.js";
 import { type DriverCall, NEW_STATE, type StatementOptions } from "../protocol.js";
 import type { PipeClient } from "./pipe-client.js";
@@ -14,9 +15,9 @@ import type { PipeClient } from "./pipe-client.js";
 type Message = readonly [needsResponse: boolean, ...DriverCall];
 
 /** In the node's thread. @param call - never rejects */
-export function serveCallLines(call: (...call: DriverCall) => Promise<Response>): OnLine {
-  return (line, respond) => {
-    const [needsResponse, method, args] = parse(line) as Message;
+export function servePipeCalls(call: (...call: DriverCall) => Promise<Response>): OnRequest {
+  return (request, respond) => {
+    const [needsResponse, method, args] = unpack(request) as Message;
     const response = call(method, args);
     if (!needsResponse) return;
     // A result can exceed the longest string.
@@ -26,12 +27,12 @@ export function serveCallLines(call: (...call: DriverCall) => Promise<Response>)
 
 /** @returns false if the node has closed the pipe */
 export function tellThrough(pipe: PipeClient, call: DriverCall): boolean {
-  return pipe.send(stringify([false, ...call]));
+  return pipe.send(toFrame(pack([false, ...call])));
 }
 
 /** @returns undefined if the node has closed the pipe, and the call has not committed */
 export function callThrough(pipe: PipeClient, call: DriverCall): Response | undefined {
-  if (!pipe.send(stringify([true, ...call]))) return undefined;
+  if (!pipe.send(toFrame(pack([true, ...call])))) return undefined;
   const line = pipe.receive();
   if (line !== undefined) return parse(line) as Response;
   if (call[0] !== "execute" || !(call[1][3] as StatementOptions).mayCommit) return undefined;

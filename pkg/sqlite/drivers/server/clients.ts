@@ -7,7 +7,7 @@ import type { LocalWriter } from "../../session/local-writer.js";
 import { DRIVER_LIMITS } from "../limits.js";
 import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
 import type { Pipe, Pipes } from "../pipe/pipes.js";
-import { serveCallLines } from "../pipe/session-pipe.js";
+import { servePipeCalls } from "../pipe/session-pipe.js";
 import type { DriverCall, PipeTarget, SessionState } from "../protocol.js";
 import { DriverServer, type ServerDeps } from "./server.js";
 
@@ -109,7 +109,7 @@ export class LocalClients {
       hello,
       peer,
       server,
-      createPipe: async (onLine) => deps.pipes?.create(onLine),
+      createPipe: async (onRequest) => deps.pipes?.create(onRequest),
       pipes: new Map(),
       isListening: false,
       missedProbes: 0,
@@ -218,7 +218,7 @@ async function respond(entry: Entry, ...[method, args]: DriverCall): Promise<Res
 async function replacePipe(entry: Entry, target: PipeTarget): Promise<string | undefined> {
   if (entry.pipes === undefined) return undefined;
   const previous = entry.pipes.get(target);
-  const creating = entry.createPipe(target === "sessions" ? serveCallLines(entry.call) : undefined);
+  const creating = entry.createPipe(target === "sessions" ? servePipeCalls(entry.call) : undefined);
   entry.pipes.set(target, creating);
   const created = await creating;
   (await previous)?.close();

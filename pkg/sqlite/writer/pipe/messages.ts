@@ -1,12 +1,14 @@
 /**
  * A pipe is a pair of named pipes from an application's thread to a thread of its node. It is the only
- * channel to another process on which Node.js can block. Each message is a line, which JSON permits.
+ * channel to another process on which Node.js can block. A request is a frame, and a response a line.
  */
 
 import path from "node:path";
-import type { StatementRequest, StatementResponse } from "../../format/gate-protocol.js";
+import { toFrame } from "../../format/frames.js";
+import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.js";
 
 export const NEWLINE = 0x0a;
+const TAB = 0x09;
 export const PIPE_BYTES = 64 * 1024;
 
 export interface PipeFiles {
@@ -19,15 +21,15 @@ export function pipeFiles(directory: string, name: string): PipeFiles {
   return { requests: `${base}.requests`, responses: `${base}.responses` };
 }
 
-/** The parameters and a result are JSON already, and are not encoded again. */
-export function encodeRequest({ id, sql, params, rowsMax }: StatementRequest): string {
-  return `${JSON.stringify([id, sql, rowsMax ?? 0])}\t${params}`;
+/** The parameters and a result are encoded already. */
+export function encodeRequest({ id, sql, params, rowsMax }: LocalStatement): Buffer {
+  return toFrame(params, `${JSON.stringify([id, sql, rowsMax ?? 0])}\t`);
 }
 
-export function decodeRequest(line: string): StatementRequest {
-  const end = line.indexOf("\t");
-  const [id, sql, rowsMax] = JSON.parse(line.slice(0, end)) as [string, string, number];
-  const request = { kind: "statement", id, sql, params: line.slice(end + 1) } as const;
+export function decodeRequest(bytes: Buffer): LocalStatement {
+  const end = bytes.indexOf(TAB);
+  const [id, sql, rowsMax] = JSON.parse(bytes.toString("utf8", 0, end)) as [string, string, number];
+  const request = { kind: "statement", id, sql, params: bytes.subarray(end + 1) } as const;
   return rowsMax === 0 ? request : { ...request, rowsMax };
 }
 

@@ -1,14 +1,14 @@
-import type { StatementRequest, StatementResponse } from "../../format/gate-protocol.js";
+import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.js";
 import { decodeRequest, encodeResponse, type PipeFiles } from "./messages.js";
 import { servePipe } from "./pipe-server.js";
 
 /** In the writer's thread: serves the statements that arrive on the pipes of the application's threads. */
-export function pipeHandlers(run: (request: StatementRequest) => StatementResponse) {
+export function pipeHandlers(run: (request: LocalStatement) => StatementResponse) {
   const open = new Map<string, () => void>();
   return {
     openPipe(files: PipeFiles): void {
-      const close = servePipe(files, (line, respond) =>
-        respond(encodeResponse(run(decodeRequest(line)))),
+      const close = servePipe(files, (request, respond) =>
+        respond(encodeResponse(run(decodeRequest(request)))),
       );
       open.set(files.requests, close);
     },
