@@ -159,8 +159,8 @@ export class CommandInstance implements Instance {
     if (!isOpenDue || this.#hasWarned) return;
     // The supervisor logs a defect while the instance runs.
     const cause = defect()?.cause;
-    const ofEnded = isEnded ? `Nothing is replicated: ${cause}` : undefined;
-    const text = cause === undefined && !isEnded ? facts.suspicion() : ofEnded;
+    const ofEnded = cause && `Nothing is replicated: ${cause}`;
+    const text = isEnded ? ofEnded : cause === undefined ? facts.suspicion() : undefined;
     this.#hasWarned = text !== undefined;
     if (text !== undefined) logger.log("warn", "application_unreplicated", text);
   }

@@ -90,5 +90,5 @@ it("RN-5 says why it ends, and judges the steps of a command together", async ()
   ]);
   expect(await run.exited).toBe(0);
   expect(run.err).toContain("exited with code 0, so this member stops");
-  expect(run.err).not.toContain("has not opened");
+  expect(run.err).not.toContain("application_unreplicated");
 });
