@@ -30,8 +30,11 @@ export function guardAddonOpens(): void {
 export function guardBuiltIn<Real extends Class>(real: Real): Real {
   return checked(real, (args) => {
     const [location, options] = args;
-    const name = location instanceof Uint8Array ? Buffer.from(location).toString() : `${location}`;
-    if (location === undefined || Object(options).readOnly || !checkDatabase(name)) return args;
+    const name =
+      location instanceof Uint8Array
+        ? Buffer.from(location).toString()
+        : (Object(location).href ?? location);
+    if (typeof name !== "string" || Object(options).readOnly || !checkDatabase(name)) return args;
     return [location, { ...Object(options), readOnly: true }];
   });
 }

@@ -31,6 +31,8 @@ it.each([
   ["key uploads/2027/01/a.png", "FILES=key,uploads"],
   ["[public/index.html] public/uploads/a/b.png", "FILES=public/uploads"],
   ["[apps/web/package.json] apps/web/store/a", "FILES=apps/web/store"],
+  ["[prisma/schema.prisma] prisma/dev.db", "FILES=prisma/dev.db"],
+  ["[uploads/a.html] uploads/b/c.png", "FILES=uploads"],
   ["[src/main.js] src/state.json", "FILES=src/state.json"],
   [
     "~/.local/share/registry/storage/a/b ~/.config/registry/c",

@@ -10,13 +10,13 @@ import { attempt, type Finding, type WritePolicy } from "./record.js";
 
 /** The files of a release. Replicating them would serve the previous release after a rollout. */
 export const CODE = /\.([cm]?[jt]sx?|map|tsbuildinfo)$|\bpackage(-lock)?\.json$/;
-const ASSET = /\.(html|css)$/;
+const ASSET = /\.(html|css|prisma|sql)$|^migrations$/;
 /** Only these names are proposed as local, because another hidden directory may hold all the data. */
 const TOOL_DIRECTORY =
   /^.*?\/\.(next|nuxt|output|svelte-kit|astro|angular|docusaurus|vite|turbo|parcel-cache|cache|pm2)(?=\/|$)/s;
 /** Build output if it receives code; some applications keep their uploads below it. */
 const OUTPUT_DIRECTORY = /^\/(?:[^/]*\/)?(dist|build|out)(?=\/|$)/;
-const RELEASE_NAME = /^(src|lib|dist|build|out|public|static|app|server|bin|config|views)$/;
+const DATA_NAME = /^\.|data(?!base)|storage|state|uploads|content|userdir/i;
 /** Directories that several programs share. */
 const SHARED =
   /^\/(var(\/[^/]+)?|srv|opt|etc|mnt|media|run|tmp|home(\/[^/]+)?|usr(\/[^/]+){0,2})$|\/(\.config|\.local(\/share|\/state)?|Library(\/[^/]+)?)$/;
@@ -130,14 +130,11 @@ export class Proposal {
     return known;
   }
 
-  /** A data directory may have a script among its settings, but then the application writes beside it. */
+  /** A data directory may have scripts too: among its settings, or among the uploads. */
   #holdsRelease(directory: string): boolean {
+    const isState = SHARED.test(path.dirname(directory)) && !/^\/(opt|srv|usr)\//.test(directory);
+    if (DATA_NAME.test(path.basename(directory)) || isState) return false;
     const inside = this.#findings.filter(({ file }) => isInside(file, directory));
-    const isWritten = inside.some(({ file }) => {
-      const stats = attempt(() => lstatSync(file));
-      return path.dirname(file) === directory && (stats ? stats.isFile() : path.extname(file));
-    });
-    if (isWritten && !RELEASE_NAME.test(path.basename(directory))) return false;
     // The clock of file times is coarse.
     const sinceMs = Math.min(...inside.map(({ atMs }) => atMs)) - 50;
     return (attempt(() => readdirSync(directory)) ?? []).some(
