@@ -17,7 +17,7 @@ import { belongsToDatabase } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps } from "./deps.js";
 import { LostDirectory, type Place, statPlace } from "./directories.js";
-import { partsOf, wholeOf } from "./patches.js";
+import { type KnownBlocks, partsOf, wholeOf } from "./patches.js";
 import { PathReader, type PathReading, type ReadContext } from "./path-reader.js";
 import { Publisher, type Sending } from "./publisher.js";
 import { Superseded } from "./replica-access.js";
@@ -59,6 +59,7 @@ export class Cutter {
   readonly #deps: MemberDeps;
   readonly #sending: Sending;
   readonly #stager: Stager | undefined;
+  readonly #knownBlocks: KnownBlocks = new Map();
   #number = 0;
   #pausedMs = 0;
 
@@ -265,7 +266,8 @@ export class Cutter {
     }
     await addChunks(edits.chunks.values());
     const { replica } = this.#deps;
-    const parts = partsOf({ replica, spool, sums: this.#stager?.sums }, content, edits, before);
+    const deps = { replica, spool, sums: this.#stager?.sums, knownBlocks: this.#knownBlocks };
+    const parts = partsOf(deps, content, edits, before);
     let isSent = false;
     for (const { patch, bytes, digest } of parts) {
       const isEmpty = patch.chunks.length + patch.ranges.length === 0;

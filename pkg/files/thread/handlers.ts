@@ -1,3 +1,4 @@
+import { sendSignal } from "../../runtime/node/processes.js";
 import type { FilesHost, FilesSetup } from "../protocol.js";
 import { FileMember } from "./member.js";
 import { Writers } from "./writers.js";
@@ -11,6 +12,8 @@ export function fileHandlers(host: FilesHost) {
   return {
     open(setup: FilesSetup): void {
       writers = new Writers(setup.mark);
+      // The last process may have been killed during a suspension, and `run --once` outlives it.
+      for (const pid of writers.pids()) sendSignal(pid, "SIGCONT");
       member = new FileMember(setup, host, writers);
     },
     newRoots: () => member.newRoots(),

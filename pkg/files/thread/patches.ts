@@ -14,6 +14,7 @@ import type { Spool, Spooled } from "./spool.js";
 
 /** A range costs about this much in an entry, so a shorter gap is sent too. */
 const GAP_BYTES = 16;
+const KNOWN_MAX = { files: 4, blocks: 1_024 };
 
 /** How a file differs from its logged version. */
 export interface Edits {
@@ -27,8 +28,11 @@ export function rangesOf(before: Buffer, after: Buffer): [start: number, end: nu
   const ranges: [number, number][] = [];
   if (after.equals(before)) return ranges;
   const common = Math.min(before.length, after.length);
+  const old = new DataView(before.buffer, before.byteOffset, common);
+  const now = new DataView(after.buffer, after.byteOffset, common);
   let last: [number, number] | undefined;
   for (let at = 0; at < after.length; at += 1) {
+    while (at + 4 < common && old.getInt32(at, true) === now.getInt32(at, true)) at += 4;
     if (at < common && before[at] === after[at]) continue;
     if (last === undefined || at - last[1] > GAP_BYTES) {
       last = [at, at];
@@ -55,7 +59,14 @@ export function wholeOf(
   return { ...content, data: Array.from({ length: count }, hashAt).join("") };
 }
 
+/** The blocks of the last patches, by the digest of their file. A busy database changes the same ones again. */
+export type KnownBlocks = Map<
+  string,
+  Map<number, { readonly bytes: Buffer; readonly sum: bigint }>
+>;
+
 export interface PatchDeps {
+  readonly knownBlocks: KnownBlocks;
   readonly replica: ReplicaAccess;
   readonly spool: Spool;
   /** See `Stager.sums`. */
@@ -75,7 +86,11 @@ export function* partsOf(
   { chunks, writes }: Edits,
   before: FileContent | undefined,
 ): Iterable<PatchPart> {
-  const { replica, spool } = deps;
+  const { replica, spool, knownBlocks } = deps;
+  const keepsChunks = chunks.size === 0 && size >= (before?.size ?? 0);
+  const kept = keepsChunks ? knownBlocks.get(before?.digest ?? "") : undefined;
+  const known = kept ?? new Map<number, { readonly bytes: Buffer; readonly sum: bigint }>();
+  knownBlocks.delete(before?.digest ?? "");
   const byBlock = new Map<number, [start: number, bytes: Spooled][]>();
   for (const [offset, bytes] of writes) {
     const block = Math.floor(offset / FILE_BLOCK_BYTES);
@@ -94,20 +109,28 @@ export function* partsOf(
     const offset = block * FILE_BLOCK_BYTES;
     const hash = chunks.get(Math.floor(offset / FILE_CHUNK_BYTES));
     const start = offset % FILE_CHUNK_BYTES;
+    const cached = known.get(block);
     const old =
       hash === undefined
-        ? ((before && replica.files.readBlock(before, block)) ?? Buffer.alloc(0))
+        ? (cached?.bytes ?? (before && replica.files.readBlock(before, block)) ?? Buffer.alloc(0))
         : chunkOf(deps, hash).subarray(start, start + FILE_BLOCK_BYTES);
     const now = Buffer.concat([old], Math.min(size - offset, FILE_BLOCK_BYTES));
     for (const [at, bytes] of written) spool.get(bytes).copy(now, at);
     const ranges = rangesOf(old, now);
-    if (ranges.length > 0) sum ^= sumOf(old, offset) ^ sumOf(now, offset);
+    if (ranges.length === 0) continue;
+    const next = { bytes: now, sum: sumOf(now, offset) };
+    sum ^= (cached?.sum ?? sumOf(old, offset)) ^ next.sum;
+    if (cached === undefined && known.size >= KNOWN_MAX.blocks) known.clear();
+    known.set(block, next);
     for (const [from, to] of ranges) {
       part.ranges.push([offset + from, to - from]);
       part.bytes.push(now.subarray(from, to));
       partBytes += to - from + GAP_BYTES;
     }
   }
+  const [oldest = ""] = knownBlocks.keys();
+  if (knownBlocks.size === KNOWN_MAX.files) knownBlocks.delete(oldest);
+  knownBlocks.set(sum.toString(16), known);
   yield finish();
 }
 

@@ -12,7 +12,7 @@ import {
   pathBelow,
 } from "../format/files.js";
 import type { Connection, Statement } from "./connection.js";
-import { readMetadata } from "./metadata.js";
+import type { Metadata } from "./metadata.js";
 
 /** The columns of each, and of its index. None has an automatic one, whose name would lack the prefix. */
 const TABLES: Readonly<Record<string, readonly [columns: string, index?: string]>> = {
@@ -83,6 +83,7 @@ const IN_BOTH_FORMS = (select: string, condition: string): string =>
     UNION ALL ${select} FROM _nornic_files WHERE root = ? AND ${condition}`;
 
 const QUERIES = {
+  state: "SELECT json FROM _nornic_state",
   file: IN_BOTH_FORMS("SELECT log_index, source, content", "path = ?"),
   all: "SELECT root, path FROM _nornic_files WHERE root IN ('', ?) AND content NOT NULL",
   below: IN_BOTH_FORMS("SELECT root, path", "path > ? AND path < ? AND content NOT NULL"),
@@ -103,19 +104,18 @@ type Piece = [slot: number, hash: string | null, bytes: Buffer | null];
 
 /** Reads the files of a replica. */
 export class LoggedFiles {
-  readonly #connection: Connection;
   readonly #statement: (name: keyof typeof QUERIES) => Statement;
   #hasTables: boolean;
 
   /** @param hasTables - the open transaction has created them, and not yet saved the metadata */
   constructor(connection: Connection, hasTables = false) {
     this.#hasTables = hasTables;
-    this.#connection = connection;
     this.#statement = lazyStatements(connection, QUERIES);
   }
 
   totals(): FileTotals {
-    return readMetadata(this.#connection).files ?? NO_FILES;
+    const metadata: Metadata = JSON.parse(this.#statement("state").pluck().get() as string);
+    return metadata.files ?? NO_FILES;
   }
 
   get(at: FilePath): LoggedFile | undefined {
