@@ -8,6 +8,8 @@ import type { Launcher } from "../../pkg/supervisor/instance.js";
 import type { ApplicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
 import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
+import { ReleaseFiles } from "../../pkg/wiring/sqlite/node/release-files.js";
+import { ServedLists } from "../../pkg/wiring/sqlite/node/served-lists.js";
 import type { RunOptions } from "./command-line.js";
 import { CommandInstance } from "./instance.js";
 import { InstanceFacts } from "./instance-facts.js";
@@ -27,12 +29,17 @@ export class CommandLauncher implements Launcher {
   instance: CommandInstance | undefined;
   readonly #deps: LauncherDeps;
   readonly #file: string | undefined;
+  readonly #lists: ServedLists;
+  readonly #release: ReleaseFiles | undefined;
   /** The path was defective before the instance started, and not just waiting for an adoption. */
   #hadDefect = false;
 
   constructor(deps: LauncherDeps) {
     this.#deps = deps;
     this.#file = deps.settings.definition.from;
+    const { service } = deps.files;
+    this.#lists = new ServedLists(deps.hosted, deps.settings.files);
+    this.#release = service && new ReleaseFiles(service, deps.settings.config.dataDir);
   }
 
   get hasListened(): boolean {
@@ -44,6 +51,10 @@ export class CommandLauncher implements Launcher {
     return clients.some(({ launch, usesDatabase }) => launch === undefined && usesDatabase);
   }
 
+  get replacedSets(): readonly string[] | undefined {
+    return this.#release?.replacedSets;
+  }
+
   rememberServer(): void {
     try {
       writeFileSync(this.#local("application-listens"), "", { mode: 0o600 });
@@ -53,7 +64,9 @@ export class CommandLauncher implements Launcher {
   }
 
   async prepare(term: number | undefined, signal: AbortSignal): Promise<void> {
-    await this.#deps.files.prepare(term, signal);
+    const { files } = this.#deps;
+    await this.#lists.admit(term, files.service, () => files.prepare(term, signal));
+    await this.#release?.beforeInstance();
     this.#hadDefect = this.#defect() !== undefined && (await this.#deps.hasTables());
   }
 
@@ -62,6 +75,7 @@ export class CommandLauncher implements Launcher {
     const facts = new InstanceFacts(this.#local("instance"), this.#file);
     const defect = (): Observation["defect"] => this.#defect();
     const variables = files.watchUnlisted();
+    this.#release?.onInstanceStarted();
     this.instance = new CommandInstance(
       { clients: hosted.clients, files, options, logger, facts, variables, defect },
       term,
@@ -72,6 +86,10 @@ export class CommandLauncher implements Launcher {
 
   moveObstacle(): Promise<string | undefined> {
     return this.#deps.files.moveObstacle();
+  }
+
+  onSettled(isLogged: boolean): void {
+    this.#release?.onInstanceEnded(isLogged && this.#deps.hosted.node.replicator.isLeader());
   }
 
   /** A file that the instance has written has data that no other member has, so the instance stays. */

@@ -49,7 +49,7 @@ export async function runMember(
   const logger = isLogLevelSet ? settings.logger : PLAIN_LOGGER;
   if (instances === "one") checkSinglePrimary(config);
   else if (settings.files.listed.length > 0) throw severalWriters("--instances all");
-  checkListedPaths(settings);
+  checkListedPaths(settings, options.command);
   let launcher: CommandLauncher | undefined;
   let supervisor: Supervisor | undefined;
   // Until the node exists, it has nothing to hand over, and may be waiting for its directory's lock.

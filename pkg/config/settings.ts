@@ -78,7 +78,7 @@ export const SETTINGS = {
   ),
   files: optional(
     list(path),
-    "Files and directories of the application that `run` replicates with its database. Spell them alike on every member.",
+    "Files and directories of the application that `run` replicates. Spell them alike on every member. Without `sqlite_file`, the default of `data_dir` is `./.nornic`.",
   ),
   files_sync_mode: setting(
     choice("sync", "async"),

@@ -198,6 +198,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "put the file into a directory that the node's user can write, and restart",
   },
   sqlite_file_created: { ...WARNING, remedy: "run tools with their own SQLite on an export" },
+  files_omitted: { ...ERROR, remedy: "give every member the same NORNICDB_FILES" },
   files_unwritable: {
     severity: "degraded",
     remedy: "free space there, or let the node's user write",

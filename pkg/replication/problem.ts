@@ -66,6 +66,7 @@ export type ProblemCode =
   | "sqlite_file_replaced"
   | "sqlite_file_unguarded"
   | "sqlite_file_created"
+  | "files_omitted"
   | "files_unwritable"
   | "files_not_replicated"
   | "files_behind"

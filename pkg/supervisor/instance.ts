@@ -34,4 +34,8 @@ export interface Launcher {
   moveObstacle?(): Promise<string | undefined>;
   /** Whether a program outside the instance, such as that of `run --once`, is in a database call. */
   readonly hasJob: boolean;
+  /** The set-aside sets that may hold files of this member's release. */
+  readonly replacedSets?: readonly string[] | undefined;
+  /** Follows each `settle`. */
+  onSettled?(hasSucceeded: boolean): void;
 }

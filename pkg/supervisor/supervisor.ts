@@ -246,6 +246,7 @@ export class Supervisor {
     void work
       .then(() => undefined, messageOf)
       .then((failure) => {
+        if (kind === "settled") this.#deps.launcher.onSettled?.(failure === undefined);
         if (kind === "settled" && failure !== undefined) {
           const text = `The application has ended, but ${failure}`;
           this.#deps.logger.log("error", "application_unsettled", text);
@@ -335,6 +336,7 @@ export class Supervisor {
       stopTimeoutMs: this.#options.stopTimeoutMs,
       failures: this.#state.failures,
       problems: applicationProblemsOf(node.replicator),
+      replacedSets: this.#deps.launcher.replacedSets,
     };
   }
 

@@ -1,6 +1,7 @@
 /** Tries the release of one member, while the others still have the previous one. */
 
 import { setTimeout as pause } from "node:timers/promises";
+import { sh } from "../../../pkg/base/shell.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { EXIT } from "../../exit-codes.js";
 import type { Client, Json } from "../client.js";
@@ -31,6 +32,7 @@ interface View {
   readonly isHealthy: boolean;
   /** The member's `application`. */
   readonly application: Json;
+  readonly files: Json;
 }
 
 /** Moves the application to the member, and back unless it serves there; exit 2 in that case. */
@@ -41,10 +43,18 @@ export async function rollout(
   io: Io,
 ): Promise<CommandResult> {
   const before = await awaitMember(client, id, Math.min(timeout, READY_MS), io);
+  const replaced = replacementOf(before);
+  if (replaced !== undefined) {
+    const message = `Nothing was moved: on ${id}, ${replaced.cause}`;
+    throw new Failure(EXIT.problemFound, "CONFLICT", message, replaced.next);
+  }
   const moves = !before.runsEverywhere && before.leader !== id;
   if (moves) await client.admin("transfer leadership", { target: id });
   const failures = Number(before.application.failures);
-  const cause = await awaitService(client, id, { timeout, stable, failures }, io);
+  const failure = await awaitService(client, id, { timeout, stable, failures }, io);
+  // The start of an instance compares the files once more.
+  const late = failure === undefined ? replacementOf(await viewOf(client, id)) : undefined;
+  const cause = failure ?? late?.cause;
   if (cause === undefined) {
     const text = `the application serves on ${id}\nnext: restart the other members, one at a time\n`;
     return { exit: EXIT.ok, json: { ok: true, member: id }, text };
@@ -52,7 +62,9 @@ export async function rollout(
   const back = before.runsEverywhere
     ? "the other members were not changed"
     : await moveBack(client, id, moves ? show(before.leader) : undefined, timeout, io);
-  const next = `install the previous release on ${id}, and restart it. Its writes and migrations remain`;
+  const next =
+    late?.next ??
+    `install the previous release on ${id}, and restart it. Its writes and migrations remain`;
   return {
     exit: EXIT.problemFound,
     json: { ok: false, member: id, cause, outcome: back },
@@ -69,6 +81,17 @@ async function viewOf(client: Client, id: string): Promise<View> {
     runsEverywhere: object(status.application).instances === "all",
     isHealthy: member.healthy === true,
     application: object(member.application),
+    files: object(member.files),
+  };
+}
+
+/** The member would serve the log's files in place of those that its release has installed. */
+function replacementOf({ application }: View): { cause: string; next: string } | undefined {
+  const sets = Array.isArray(application.replaced_sets) ? application.replaced_sets.map(show) : [];
+  if (sets.length === 0) return undefined;
+  return {
+    cause: `the log has replaced files that may belong to the new release, and set them aside in ${sets.join(", ")}`,
+    next: `on that member, run nornicctl files list --set-aside. List a release's files in NORNICDB_LOCAL_FILES, install it again, and delete the set; or replicate them with ${sh`nornicctl files publish ${sets[0] ?? "SET"}`}`,
   };
 }
 
@@ -97,11 +120,16 @@ async function awaitMember(client: Client, id: string, timeoutMs: number, io: Io
   }
 }
 
-function obstacleOf({ leader, isHealthy, application }: View, id: string): string | undefined {
+function obstacleOf(
+  { leader, isHealthy, application, files }: View,
+  id: string,
+): string | undefined {
   const { state = "no_command" } = application;
   if (leader === undefined) return "no member leads";
   if (state === "no_command") return `${id} has no command, or the contacted node is too old`;
   if (state === "unknown" || state === "stopping") return `${id}: ${show(application.cause)}`;
+  if (files.state === "comparing" && leader !== id)
+    return `${id} is comparing its files with the log`;
   return isHealthy || leader === id ? undefined : `${id} is not healthy`;
 }
 

@@ -16,6 +16,8 @@ export interface ApplicationReport {
   readonly stopTimeoutMs: number;
   /** The command's failures in a row on this member. */
   readonly failures: number;
+  /** The set-aside sets that may hold files of its release. */
+  readonly replacedSets?: readonly string[] | undefined;
   readonly problems: readonly HealthProblem[];
 }
 

@@ -19,9 +19,12 @@ export function stateProblemsOf(replicator: object): readonly HealthProblem[] {
   return [...new Map(found.map((one) => [one.message, one])).values()];
 }
 
-/** With this problem, no handle of the application opens. */
+/** With this problem, the application cannot work on this member. */
 export function pathDefectIn(problems: readonly HealthProblem[] = []): HealthProblem | undefined {
-  return problems.find(({ code }) => code === "sqlite_file_replaced");
+  return problems.find(
+    ({ code, severity }) =>
+      code === "sqlite_file_replaced" || (code === "files_omitted" && severity !== "warning"),
+  );
 }
 
 /** They keep the application from working on the member that reports them. */
@@ -33,6 +36,7 @@ const OF_APPLICATION: readonly ProblemCode[] = [
   "application_unstable",
   "files_refused",
   "sqlite_file_replaced",
+  "files_omitted",
 ];
 
 export function applicationProblemsOf(replicator: object): readonly HealthProblem[] {

@@ -6,6 +6,7 @@ import { StateMachineError } from "../../replication/ports/index.js";
 import type { VersionedFormat } from "../../state-machine/versions.js";
 import type { ClientFlags } from "../format/client-flags.js";
 import type { FileTotals } from "../format/files.js";
+import type { ServedList } from "../format/served-list.js";
 import { INTERNAL_PREFIX } from "../sql/local-state.js";
 import { quoteName } from "../sql/tokens.js";
 import { type Connection, selectColumn } from "./connection.js";
@@ -62,6 +63,8 @@ export interface Metadata {
   failedCommitIndex?: number;
   /** Present once the tables of the application's files exist. */
   files?: FileTotals;
+  /** From level 14: what the last instances of an application have replicated, newest first. */
+  servedLists?: readonly ServedList[];
 }
 
 const INITIAL: Metadata = {

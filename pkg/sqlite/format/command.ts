@@ -31,6 +31,7 @@ import {
   type Step,
 } from "./execution.js";
 import { type FilesEntry, isFilesEntry } from "./files.js";
+import { isServedList, type ServedList } from "./served-list.js";
 import { type TimeZone, zoneByte } from "./time-zone.js";
 
 export const SQLITE_COMMAND = 129;
@@ -53,6 +54,7 @@ export type CommandBody =
   | readonly [kind: "adopt", checksum: string, chunks: number]
   | readonly [kind: "stage", id: string, number: number]
   | readonly [kind: "files", entry: FilesEntry]
+  | readonly [kind: "served", list: ServedList]
   | readonly [kind: "unstage", id: string]
   | readonly [kind: "import", id: string, chunks: number, since: number | null];
 
@@ -234,6 +236,8 @@ function isBody(body: unknown, hasChunk: boolean): body is CommandBody {
       return typeof first === "string" && isSafeCount(second) && hasChunk;
     case "files":
       return isFilesEntry(first);
+    case "served":
+      return isServedList(first);
     case "unstage":
       return typeof first === "string";
     case "import":

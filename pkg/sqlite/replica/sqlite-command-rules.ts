@@ -22,6 +22,8 @@ export function onlyDeletes({ type, data }: Envelope): boolean {
   if (body[0] === "files") return !chunk;
   const { unchanged, error } = command.execution ?? {};
   if ((unchanged || error !== undefined) && data.length <= UNCHANGED_BYTES_MAX) return true;
+  // The next instance may be the one that frees space.
+  if (body[0] === "served") return true;
   const verbs = loggedStatements(command).flatMap(([sql]) => Array.from(statementsOf(sql), verbOf));
   const writes = verbs.filter((verb) => !NEUTRAL.includes(verb));
   return writes.length > 0 && writes.every((verb) => DELETES.includes(verb));

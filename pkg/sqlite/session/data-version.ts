@@ -5,7 +5,7 @@ import { classify, pragmaOf, type StatementInfo, statementsOf } from "../sql/cla
 import { withShadows } from "../sql/shadow-tables.js";
 
 /** The commands that change only the node's own tables. */
-const INTERNAL_KINDS = ["declare", "flags", "part", "chunk", "files"];
+const INTERNAL_KINDS = ["declare", "flags", "part", "chunk", "files", "served"];
 
 /**
  * `PRAGMA data_version` of one connection. SQLite's own counter belongs to a reader, for which every

@@ -37,6 +37,7 @@ import {
   STALE,
 } from "../format/execution.js";
 import { FILES_LEVEL, type FilesEntry } from "../format/files.js";
+import { SERVED_LISTS_LEVEL, type ServedList, withServed } from "../format/served-list.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { FileWriter } from "./apply-files.js";
 import type { WriterCallbacks } from "./callbacks.js";
@@ -149,6 +150,7 @@ export class Applier {
       this.#applyFiles(entry, command.body[1], command.chunk);
       return undefined;
     }
+    if (command?.body[0] === "served") return void this.#applyServed(entry, command.body[1]);
     const isExecuted = execution?.index === index;
     const verdict = this.#duplicates.check(index, decoded, this.metadata.level, isExecuted);
     const isKnown = verdict !== undefined && "ok" in verdict;
@@ -228,6 +230,8 @@ export class Applier {
     if (command?.body[0] === "flags" && this.metadata.level < CLIENT_FLAGS_LEVEL) return undefined;
     if (command?.body[0] === "files" && (command.execution || this.metadata.level < FILES_LEVEL))
       return undefined;
+    const mayServe = !command?.execution && this.metadata.level >= SERVED_LISTS_LEVEL;
+    if (command?.body[0] === "served" && !mayServe) return undefined;
     if (command && isImportBody(command.body) && this.metadata.level < IMPORT_LEVEL)
       return undefined;
     if (command?.execution) return this.metadata.level < EXECUTE_FIRST_LEVEL ? undefined : command;
@@ -253,6 +257,14 @@ export class Applier {
     if (this.#files.changesSchema) this.executor.invalidateSchema();
     const text = `[0,${JSON.stringify(this.#files.apply(files, bytes, entry.index))}]`;
     this.#deps.onResult(entry, toResult(entry.index, { code: null, text }));
+    this.#skip(entry);
+    this.commit();
+  }
+
+  /** See `#applyFiles`. */
+  #applyServed(entry: Entry, list: ServedList): void {
+    this.metadata.servedLists = withServed(list, this.metadata.servedLists);
+    this.#deps.onResult(entry, toResult(entry.index, { code: null, text: "[0,null]" }));
     this.#skip(entry);
     this.commit();
   }

@@ -82,7 +82,7 @@ export function runCommand(
   if (body[0] === "migrate")
     return stringify(migrate(connection, executor, body[1], body[2], metadata.level));
   if (body[0] === "call") return callFunction(deps, body[1], body[2], entry);
-  if (body[0] === "commit" || body[0] === "part" || body[0] === "files")
+  if (body[0] === "commit" || body[0] === "part" || body[0] === "files" || body[0] === "served")
     throw invalid(`a ${body[0]} has no statements of its own`);
   // The applier runs it outside the transaction.
   if (metadata.level >= EXECUTE_FIRST_LEVEL && isVacuum(body)) {

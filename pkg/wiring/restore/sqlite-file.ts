@@ -7,6 +7,7 @@ import { nodeFileSystem } from "../../runtime/node/file-system.js";
 import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
 import { systemError } from "../../runtime/node/system-error.js";
 import { threadProgram } from "../../runtime/node/threads.js";
+import { invalid } from "../../sqlite/errors.js";
 import { connect } from "../../sqlite/file/connection.js";
 import { dropInternalTables, readMetadata } from "../../sqlite/file/metadata.js";
 import { SqliteMachine } from "../../sqlite/replica/machine.js";
@@ -54,8 +55,13 @@ export async function restorePlainFiles(
       throw new BackupError(code, `no file was written: ${obstacle.text}`, hint);
     }
     const connection = connect(replica, "write");
-    const count = readMetadata(connection).files?.count ?? 0;
+    const { files, servedLists } = readMetadata(connection);
+    const count = files?.count ?? 0;
     try {
+      if (file !== undefined && servedLists?.[0]?.hasDatabase === false)
+        throw invalid(
+          "no file was written, because the application has no named database at that position: its databases are listed files, which nornicctl restore --files writes",
+        );
       if (directory !== undefined) {
         const stage = stageFor(directory);
         const { extractFiles } = await import("../../files/disk/extract.js");

@@ -420,3 +420,18 @@ it("pins the entries, results, tables and checksums of an application's files", 
   };
   await pin("application-files-14", cuts, ["file_pieces", "file_parts"]);
 });
+
+it("pins the entry and the metadata of the served lists, which wait for level 14", () => {
+  const replica = new Replica();
+  onTestFinished(() => replica.destroy());
+  const log = new Entries();
+  const served = (...paths: string[]) => command(["served", { paths, hasDatabase: false }]);
+  expect(replica.apply([log.level(13), log.plain(served("a"))]).at(-1)?.ok).toBe(false);
+  replica.apply([log.level(14)]);
+  replica.apply([served("a"), served("a", "b"), served("a")].map((one) => log.plain(one)));
+  const query = "SELECT json ->> 'servedLists', json ->> 'commandIndex' FROM _nornic_state";
+  expectFixture("application-served-lists", {
+    entry: served("a").data,
+    metadata: JSON.stringify(withConnection(replica.file, (one) => selectAll(one, query))),
+  });
+});

@@ -1,4 +1,4 @@
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
@@ -79,6 +79,16 @@ it("takes the first files from any member, and rolls out with files alone", asyn
   expect(rollout.exit, rollout.text).toBe(0);
   await idle.current.prints("rows old,new,new");
   expect(await nornicctl(idle, "doctor")).toMatchObject({ exit: 0 });
+
+  // A release that ships a listed file.
+  await active.current.signal("SIGTERM");
+  active.write("data/page", "new");
+  await active.run(serve("new")).prints("[file_set_aside]");
+  const replaced = await nornicctl(idle, "rollout", idOf(active), "--stable", "1s");
+  expect(replaced).toEqual({
+    exit: 2,
+    text: expect.stringContaining("the log has replaced files"),
+  });
 });
 
 const idOf = ({ settings }: Machine): string => settings.NORNICDB_CLUSTER_NODE_ID;
@@ -101,4 +111,78 @@ it("restores a listed database after the loss of the disk, and to an earlier tim
   const earlier = new Database(machine.at("earlier/data/app.db"));
   expect(earlier.prepare("SELECT v FROM t").pluck().all()).toEqual(["a"]);
   earlier.close();
+  const named = await nornicctl(machine, "restore", "--at", time, "--sqlite-file", "copy.db");
+  expect(named.text).toContain("has no named database");
 });
+
+it("a member that lists nothing is reported, and refused as a successor", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
+  const machines = environments.map((env) => new Machine({ ...env }, FILES));
+  for (const machine of machines) machine.run(serve("a"));
+  const active = await activeOf(machines);
+  const idle = machines.find((one) => one !== active);
+  await idle.current.signal("SIGTERM");
+  Object.assign(idle.settings, { NORNICDB_FILES: undefined });
+  await idle.run(serve("b")).prints("[application_standby]");
+  const omits = expect.stringContaining("does not list data");
+  expect(await nornicctl(active, "doctor")).toEqual({ exit: 2, text: omits });
+  const rollout = await nornicctl(active, "rollout", idOf(idle), "--stable", "1s");
+  expect([rollout.exit > 0, rollout.text, idle.current.lines]).toEqual([true, omits, []]);
+});
+
+it("a shorter list serves only if it has served before, or the rest is local", async () => {
+  const machine = new Machine({ ...UNNAMED }, { "a/file": "", "b/kept/file": "", "b/file": "" });
+  const start = async (listed: string, local?: string) => {
+    Object.assign(machine.settings, { NORNICDB_FILES: listed, NORNICDB_LOCAL_FILES: local });
+    const run = machine.run(["echo", "ran"]);
+    await until("it decides", async () => run.lines.length > 0 || run.err.includes("not list"));
+    await (run.lines.length > 0 ? run.exited : run.signal("SIGTERM"));
+    return run.lines[0] ?? /does not list (\S+),/.exec(run.err)[1];
+  };
+  expect(await start("a")).toBe("ran");
+  expect(await start("./a/,b")).toBe("ran");
+  expect(await start("b")).toBe("a");
+  expect(await start("a,b/kept")).toBe("b/file");
+  expect(await start("a")).toBe("ran");
+  expect(await start("b", "a")).toBe("ran");
+  expect(await start("b/kept", "b/file")).toBe("ran");
+});
+
+it("refuses a list that holds the command's script, unless the script is local", async () => {
+  const machine = new Machine({ ...UNNAMED, NORNICDB_FILES: "src" }, { "src/app.js": "" });
+  for (const command of ["node src/app.js", "node -r fs src/app", "src/app.js"]) {
+    expect(await machine.run(command.split(" ")).exited).toBe(78);
+    expect(machine.current.err).toContain("NORNICDB_LOCAL_FILES=src/app.js");
+  }
+  Object.assign(machine.settings, { NORNICDB_LOCAL_FILES: "src/app.js" });
+  expect(await machine.run(["node", "src/app.js"]).exited).toBe(0);
+});
+
+it.each(["current", "missing"])(
+  "a named database becomes a listed one, whose copy is %s",
+  async (copy) => {
+    const named = { NORNICDB_SQLITE_FILE: "data/app.db", NORNICDB_FILES: "data" };
+    const machine = new Machine({ ...named }, FILES);
+    expect(await machine.run(add("a")).exited).toBe(0);
+    const guard = readFileSync(machine.at("data/app.db"), "utf8");
+    Object.assign(machine.settings, UNNAMED);
+    expect(await machine.run(add("b")).exited).toBe(78);
+    const [, dataDir] = /nornicctl sqlite leave --data-dir (\S+)/.exec(machine.current.err);
+    Object.assign(machine.settings, { NORNICDB_DATA_DIR: dataDir });
+    if (copy === "missing") {
+      rmSync(machine.at("data/app.db"));
+      await machine.run(add("b")).prints("the log has a named database");
+      await machine.current.signal("SIGTERM");
+    }
+    expect((await nornicctl(machine, "sqlite", "leave", "--data-dir", dataDir)).exit).toBe(0);
+    if (copy === "missing") rmSync(machine.at("data/app.db"));
+    expect([await machine.run(add("b")).exited, machine.current.lines]).toEqual([0, ["rows a,b"]]);
+
+    // A member that still names it would serve the old rows.
+    if (copy === "missing") return;
+    machine.write("data/app.db", guard);
+    Object.assign(machine.settings, named);
+    await machine.run(add("c")).prints("with data that the named database lacks");
+    expect(machine.current.lines).toEqual([]);
+  },
+);

@@ -1,12 +1,16 @@
 import { existsSync } from "node:fs";
 import { formatList } from "../../../../pkg/base/index.js";
+import { sh } from "../../../../pkg/base/shell.js";
 import type { LoadedConfig } from "../../../../pkg/config/index.js";
 import { directoriesIn, sqliteFile } from "../../../../pkg/data-dir/layout.js";
 import { ownPaths } from "../../../../pkg/data-dir/own-paths.js";
 import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
 import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
 import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.js";
-import { applicationFileOf } from "../../../../pkg/wiring/sqlite/node/application-path.js";
+import {
+  applicationFileOf,
+  recordLeftDatabase,
+} from "../../../../pkg/wiring/sqlite/node/application-path.js";
 import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/node/plain-files.js";
 import { EXIT } from "../../../exit-codes.js";
 import type { Client, ClientOptions } from "../../client.js";
@@ -58,9 +62,10 @@ export async function sqliteLeave(options: SettingsOptions, io: Io): Promise<Com
       "set NORNICDB_SQLITE_FILE",
     );
   const exported = await whileStopped(loaded, (write) => replaceGuard(file, write));
+  recordLeftDatabase(config.dataDir, file, exported.position);
   // The data directory may hold the file that was just written, a backup, or uploads.
   const obsolete = ownPaths(directoriesIn(config), STORED_SQLITE, file);
-  const next = `start the application without run or the preload; the node's own files are unchanged, and can then be deleted: ${formatList(obsolete)}`;
+  const next = `to replicate it as a listed file, start run with ${sh`NORNICDB_DATA_DIR=${config.dataDir}`} and NORNICDB_FILES. Otherwise start the application without run or the preload; the node's own files are unchanged, and can then be deleted: ${formatList(obsolete)}`;
   const result = resultOf({ file, ...exported, next });
   return { ...result, json: { ...result.json, obsolete } };
 }

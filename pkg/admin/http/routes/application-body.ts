@@ -18,6 +18,7 @@ export function withApplication<Body extends { readonly members: readonly { id: 
       waiting: report?.status.state === "not_serving" && report.status.isWaiting,
       failures: report?.failures ?? null,
       problem: problems[0]?.cause ?? null,
+      replaced_sets: report?.replacedSets,
     };
   };
   return {

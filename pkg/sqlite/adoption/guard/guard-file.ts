@@ -47,12 +47,16 @@ export type PathContent =
 export function examinePath(file: string): PathContent {
   const stats = statOf(file);
   if (stats === undefined || stats.size === 0) return { kind: "nothing" };
-  const mayBeGuard = stats.isFile() && stats.size <= BYTES_MAX && stats.size % PAGE_BYTES_MIN > 0;
-  const guard = mayBeGuard ? parseGuard(fs.readFileSync(file, "utf8")) : undefined;
+  const guard = readGuard(file, stats);
   if (guard !== undefined) return { kind: "guard", guard };
   const journals = JOURNALS.map((suffix) => statOf(canonicalPath(file) + suffix));
   const parts = [stats, ...journals].map((one) => one?.size && [one.ino, one.size, one.mtimeMs]);
   return { kind: "file", stamp: parts.map((part) => part || "").join() };
+}
+
+export function readGuard(file: string, stats: fs.Stats): Guard | undefined {
+  const mayBeGuard = stats.isFile() && stats.size <= BYTES_MAX && stats.size % PAGE_BYTES_MIN > 0;
+  return mayBeGuard ? parseGuard(fs.readFileSync(file, "utf8")) : undefined;
 }
 
 /**

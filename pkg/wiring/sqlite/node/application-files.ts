@@ -10,10 +10,13 @@ import type { AnyReplicator } from "../../../replication/client/index.js";
 import { stateProblemsOf } from "../../../replication/client/state-problems.js";
 import { LEVEL_NEWEST } from "../../../replication/ports/format-level.js";
 import type { Logger } from "../../../runtime/index.js";
+import { invalid } from "../../../sqlite/errors.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
+import { refusalOfScript, scriptOf } from "../entry-script.js";
 import type { HostedNode } from "./application-node.js";
+import { refuseListedGuards } from "./former-database.js";
 import { reportUnlistedFiles } from "./unlisted-files.js";
 
 interface NodeDeps {
@@ -36,9 +39,13 @@ export function applicationFilesOf(replicator: object): ApplicationFiles | undef
   return registered.get(replicator);
 }
 
-/** @throws ReplicationError `INVALID` if a listed path could have no effect */
-export function checkListedPaths({ files }: ApplicationSettings): void {
-  new ListedPaths(files);
+/** @throws ReplicationError `INVALID` if a listed path could have no effect, or holds what must not be logged */
+export function checkListedPaths({ files }: ApplicationSettings, command: readonly string[]): void {
+  const paths = new ListedPaths(files);
+  const script = scriptOf(command);
+  const refusal = script && refusalOfScript(script, paths, files);
+  if (refusal) throw invalid(refusal);
+  refuseListedGuards(files);
 }
 
 export class ApplicationFiles {

@@ -1,16 +1,40 @@
 /** The application's path, as the commands that work on a stopped node see it. */
 
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { Config } from "../../../config/index.js";
 import { FILES, sqliteFile } from "../../../data-dir/layout.js";
+import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
 
 const recordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "application-file");
+const leftRecordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "left-database");
+
+/** The plain file that `nornicctl sqlite leave` has put in place of the guard file. */
+export interface LeftDatabase {
+  readonly file: string;
+  readonly position: number;
+  readonly inode: number;
+}
+
+export function recordLeftDatabase(dataDir: string, file: string, position: number): void {
+  const left: LeftDatabase = { file: canonicalPath(file), position, inode: statSync(file).ino };
+  mkdirSync(path.dirname(leftRecordOf(dataDir)), { recursive: true, mode: 0o700 });
+  writeFileSync(leftRecordOf(dataDir), JSON.stringify(left), { mode: 0o600, flush: true });
+}
+
+export function leftDatabaseOf(dataDir: string): LeftDatabase | undefined {
+  try {
+    return JSON.parse(readFileSync(leftRecordOf(dataDir), "utf8"));
+  } catch {
+    return undefined;
+  }
+}
 
 /** Lets a command that knows only the data directory find the path. */
 export function recordApplicationFile(dataDir: string, file: string): void {
   try {
+    rmSync(leftRecordOf(dataDir), { force: true });
     if (applicationFileOf({ dataDir }) !== file)
       writeFileSync(recordOf(dataDir), file, { mode: 0o600 });
   } catch {

@@ -8,6 +8,7 @@ import {
   sqliteFile,
   walDirectory,
 } from "../../../data-dir/layout.js";
+import { OWN_PREFIX } from "../../../files/listed-paths.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Entry } from "../../../replication/ports/index.js";
 import { SkipList } from "../../../replication/skip/skip-list.js";
@@ -96,7 +97,7 @@ export async function replaceGuard<T>(
       throw invalid(`nothing was changed, because ${other} is not a guard file: move it away`);
   };
   check();
-  const temporary = `${file}.leaving-${process.pid}`;
+  const temporary = join(dirname(file), `${OWN_PREFIX}leaving-${process.pid}`);
   try {
     const result = await write(temporary);
     check();

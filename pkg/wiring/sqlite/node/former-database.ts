@@ -1,0 +1,78 @@
+/** The way from a named database to a listed one. */
+
+import { mkdirSync, readdirSync } from "node:fs";
+import path from "node:path";
+import { sh } from "../../../base/shell.js";
+import { setAsideFilesDirectory } from "../../../data-dir/layout.js";
+import { statOf } from "../../../files/disk/read-disk.js";
+import { type FileSettings, isInside, ListedPaths } from "../../../files/listed-paths.js";
+import type { FileService } from "../../../files/node/service.js";
+import { readGuard } from "../../../sqlite/adoption/guard/guard-file.js";
+import { invalid } from "../../../sqlite/errors.js";
+import { LoggedFiles } from "../../../sqlite/file/file-tables.js";
+import { readMetadata } from "../../../sqlite/file/metadata.js";
+import { nameOf } from "../../../sqlite/format/files.js";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
+import type { LeftDatabase } from "./application-path.js";
+
+/** @throws ReplicationError `INVALID` if the log would get a guard file in place of its database */
+export function refuseListedGuards(settings: FileSettings): void {
+  const paths = new ListedPaths(settings);
+  const pending = paths.roots.map(({ absolute }) => absolute);
+  for (const file of pending) {
+    const guard = unlessUnreadable(() => {
+      const stats = statOf(file);
+      if (!stats?.isDirectory()) return stats && readGuard(file, stats);
+      if (!paths.isLeftOut(file))
+        for (const name of readdirSync(file)) pending.push(path.join(file, name));
+      return undefined;
+    });
+    if (guard === undefined || paths.isLeftOut(file)) continue;
+    const { dataDir } = guard;
+    throw invalid(
+      `NORNICDB_FILES includes ${file}, which is the guard file of a named database, and has none of its data. To keep it named, set ${sh`NORNICDB_SQLITE_FILE=${file}`}. To list it instead: stop every member, run ${sh`nornicctl sqlite leave --data-dir ${dataDir}`} on each, and start them with ${sh`NORNICDB_DATA_DIR=${dataDir}`}`,
+    );
+  }
+}
+
+/** The comparison with the log reports such a path. */
+function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Logs the named database as a listed file, before the first instance without it. The file that
+ * `nornicctl sqlite leave` has written lacks writes if this member was behind, and is then written again.
+ */
+export async function listFormerDatabase(
+  { file, position, inode }: LeftDatabase,
+  machine: SqliteMachine,
+  service: FileService,
+  settings: FileSettings,
+): Promise<void> {
+  const root = new ListedPaths(settings).roots.find(({ absolute }) => isInside(file, absolute));
+  const at = { root: root?.name ?? "", path: path.relative(root?.absolute ?? "", file) };
+  const { writeIndex, commandIndex } = readMetadata(machine.reader.connection);
+  const stats = statOf(file);
+  if (position < (writeIndex ?? commandIndex) || stats?.ino !== inode) {
+    const { replaceGuard } = await import("./plain-files.js");
+    const { restorePlainFiles } = await import("../../restore/sqlite-file.js");
+    const { SetAside } = await import("../../../files/disk/set-aside.js");
+    if (stats) new SetAside(setAsideFilesDirectory(settings)).move(at, file, true);
+    mkdirSync(path.dirname(file), { recursive: true });
+    const snapshot = await machine.snapshot();
+    const content = { snapshot, sizeBytes: snapshot.sizeBytes };
+    await replaceGuard(file, (target) => restorePlainFiles(content, { file: target })).finally(() =>
+      snapshot.close(),
+    );
+  }
+  await service.synchronize();
+  const { faults } = service.status;
+  const isLogged = new LoggedFiles(machine.reader.connection).get(at)?.content !== undefined;
+  if (!isLogged || faults.some((fault) => fault.path === nameOf(at)))
+    throw new Error(`${file} was not logged: see nornicctl doctor`);
+}
