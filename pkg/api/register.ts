@@ -5,6 +5,7 @@ import { holdOutput } from "../files/output/hold-output.js";
 import { guardWrites } from "../files/unlisted/guard-calls.js";
 import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
+import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-copies.js";
 import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
@@ -23,6 +24,7 @@ if (!isOwnProgram()) {
   substituteDrivers();
   substituteNodeSqlite();
   guardAddons();
+  refuseGuardCopies();
   markStreamsForFiles();
   holdOutput();
   if (isMainThread) {

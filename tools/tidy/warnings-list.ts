@@ -346,7 +346,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
-const GUARD = "A job that copies the application's file saves the guard file, and does not fail.";
+const GUARD = "A job without the preload that copies the named database saves the guard file.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {

@@ -198,3 +198,21 @@ it("reports each other database that is written, unless it may stay local", asyn
   const { exit, err } = await app.run({ NORNICDB_LOCAL_FILES: "cache,session-*.db" });
   expect([exit, err.match(/(?<=has written ).*(?=, which)/g)]).toEqual([0, ["budget.db"]]);
 });
+
+it("GF-3 a job of the application cannot save the guard file in place of the database", async () => {
+  const job = `${OPEN} const fs = require("fs"), { promisify } = require("util");
+    const copies = [
+      () => fs.copyFileSync("app.db", "copy"),
+      () => fs.cpSync(require("path").resolve("app.db"), "copy"),
+      () => fs.readFileSync(require("url").pathToFileURL("app.db")),
+      () => promisify(fs.copyFile)("./app.db", "copy"),
+      () => fs.promises.readFile("app.db"),
+      () => require("stream/consumers").text(fs.createReadStream("app.db")),
+      () => fs.copyFileSync("app.db.original", "old-app.db") ?? fs.readFileSync("old-app.db"),
+    ];
+    Promise.all(copies.map((copy) => Promise.resolve().then(copy).then(() => "ok", ({ code }) => code)))
+      .then((results) => console.log(results.join()));`;
+  const app = project({ "app.cjs": job }, "old");
+  expect(await app.run()).toEqual({ exit: 0, out: `${"EPERM,".repeat(6)}ok\n`, err: "" });
+  expect(fs.existsSync(app.at("copy"))).toBe(false);
+});

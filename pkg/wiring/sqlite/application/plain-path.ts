@@ -2,6 +2,8 @@
 
 import { existsSync } from "node:fs";
 import { sqliteFile } from "../../../data-dir/layout.js";
+import { systemError } from "../../../runtime/node/system-error.js";
+import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
 import { createEmptyFile } from "../../../sqlite/adoption/guard/path-guard.js";
 import { SqliteError } from "../../../sqlite/errors.js";
 import { connect } from "../../../sqlite/file/connection.js";
@@ -24,6 +26,17 @@ export function refuseIfReplicated(filename: string, fork?: string): void {
       ? "this copy of the driver was loaded past the preload, by a loader or from a bundle: compile the application first, mark the driver as external, or import nornic-replication/better-sqlite3 or nornic-replication/sqlite3"
       : `the driver ${fork} is not supported: open this file with better-sqlite3, sqlite3, node:sqlite or libsql 0.5`;
   throw new SqliteError("SQLITE_CANTOPEN", `${file} is replicated, but ${cause}`);
+}
+
+/** @returns the error of a call that would copy the guard file as if it were the database */
+export function refusalOfCopy(source: string): Error | undefined {
+  const file = replicatedFile();
+  if (file === undefined || !isSamePath(source, file) || examinePath(file).kind !== "guard")
+    return undefined;
+  return systemError(
+    "EPERM",
+    `nothing was read, because ${file} is a guard file, and has none of the replicated database's data: use the driver's backup() or nornicctl sqlite export, or list the database in NORNICDB_FILES instead of naming it`,
+  );
 }
 
 /** Creates an empty file if the replica has tables. The node replaces it with the guard file. */

@@ -8,7 +8,7 @@ import { sqlite3Module } from "../../../../sqlite/drivers/sqlite3/module.js";
 import { nodeOf } from "../process-node.js";
 import { recordDriver } from "./unopened-file.js";
 
-export { createFileOfDatabase, refuseIfReplicated } from "../plain-path.js";
+export { createFileOfDatabase, refusalOfCopy, refuseIfReplicated } from "../plain-path.js";
 export { startEarly } from "../process-node.js";
 
 export function forBetterSqlite3(real: Parameters<typeof betterSqlite3Module>[1]): unknown {
