@@ -6,6 +6,7 @@ import { guardWrites } from "../files/unlisted/guard-calls.js";
 import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
 import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-copies.js";
+import { refuseListedScript } from "../wiring/sqlite/application/preload/listed-script.js";
 import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
@@ -28,6 +29,7 @@ if (!isOwnProgram()) {
   markStreamsForFiles();
   holdOutput();
   if (isMainThread) {
+    refuseListedScript();
     createMissingFile();
     startNodeEarly();
     warnUnlessOpened();

@@ -149,11 +149,26 @@ it("a shorter list serves only if it has served before, or the rest is local", a
 });
 
 it("refuses a list that holds the command's script, unless the script is local", async () => {
-  const machine = new Machine({ ...UNNAMED, NORNICDB_FILES: "src" }, { "src/app.js": "" });
-  for (const command of ["node src/app.js", "node -r fs src/app", "src/app.js"]) {
-    expect(await machine.run(command.split(" ")).exited).toBe(78);
-    expect(machine.current.err).toContain("NORNICDB_LOCAL_FILES=src/app.js");
+  const machine = new Machine(
+    { ...UNNAMED, NORNICDB_FILES: "src" },
+    {
+      "src/app.js": `require("child_process").execSync("node src/plugin.js")`,
+      "src/plugin.js": "",
+      "package.json": `{ "scripts": { "start": "true && A=1 node src/app.js" } }`,
+    },
+  );
+  const remedy = "NORNICDB_LOCAL_FILES=src/app.js";
+  for (const command of [
+    "node|-r|fs|src/app",
+    "src/app.js",
+    "npm|start",
+    "sh|-c|exec node src/app.js",
+  ]) {
+    expect(await machine.run(command.split("|")).exited).toBe(78);
+    expect(machine.current.err).toContain(remedy);
   }
+  await machine.run(["npm", "exec", "-c", "cd src && node app.js"]).prints(remedy);
+  await machine.current.signal("SIGTERM");
   Object.assign(machine.settings, { NORNICDB_LOCAL_FILES: "src/app.js" });
   expect(await machine.run(["node", "src/app.js"]).exited).toBe(0);
 });

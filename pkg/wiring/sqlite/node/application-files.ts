@@ -14,7 +14,7 @@ import { invalid } from "../../../sqlite/errors.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
-import { refusalOfScript, scriptOf } from "../entry-script.js";
+import { refusalOfScript, scriptsOf } from "../entry-script.js";
 import type { HostedNode } from "./application-node.js";
 import { refuseListedGuards } from "./former-database.js";
 import { reportUnlistedFiles } from "./unlisted-files.js";
@@ -42,8 +42,8 @@ export function applicationFilesOf(replicator: object): ApplicationFiles | undef
 /** @throws ReplicationError `INVALID` if a listed path could have no effect, or holds what must not be logged */
 export function checkListedPaths({ files }: ApplicationSettings, command: readonly string[]): void {
   const paths = new ListedPaths(files);
-  const script = scriptOf(command);
-  const refusal = script && refusalOfScript(script, paths, files);
+  const scripts = scriptsOf(command, files.directory);
+  const refusal = scripts.map((one) => refusalOfScript(one, paths, files)).find(Boolean);
   if (refusal) throw invalid(refusal);
   refuseListedGuards(files);
 }

@@ -7,6 +7,7 @@ import { setAsideFilesDirectory } from "../../../data-dir/layout.js";
 import { statOf } from "../../../files/disk/read-disk.js";
 import { type FileSettings, isInside, ListedPaths } from "../../../files/listed-paths.js";
 import type { FileService } from "../../../files/node/service.js";
+import { attempt } from "../../../files/unlisted/record.js";
 import { readGuard } from "../../../sqlite/adoption/guard/guard-file.js";
 import { invalid } from "../../../sqlite/errors.js";
 import { LoggedFiles } from "../../../sqlite/file/file-tables.js";
@@ -20,7 +21,8 @@ export function refuseListedGuards(settings: FileSettings): void {
   const paths = new ListedPaths(settings);
   const pending = paths.roots.map(({ absolute }) => absolute);
   for (const file of pending) {
-    const guard = unlessUnreadable(() => {
+    // The comparison with the log reports an unreadable path.
+    const guard = attempt(() => {
       const stats = statOf(file);
       if (!stats?.isDirectory()) return stats && readGuard(file, stats);
       if (!paths.isLeftOut(file))
@@ -32,15 +34,6 @@ export function refuseListedGuards(settings: FileSettings): void {
     throw invalid(
       `NORNICDB_FILES includes ${file}, which is the guard file of a named database, and has none of its data. To keep it named, set ${sh`NORNICDB_SQLITE_FILE=${file}`}. To list it instead: stop every member, run ${sh`nornicctl sqlite leave --data-dir ${dataDir}`} on each, and start them with ${sh`NORNICDB_DATA_DIR=${dataDir}`}`,
     );
-  }
-}
-
-/** The comparison with the log reports such a path. */
-function unlessUnreadable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
   }
 }
 
@@ -62,7 +55,7 @@ export async function listFormerDatabase(
     const { replaceGuard } = await import("./plain-files.js");
     const { restorePlainFiles } = await import("../../restore/sqlite-file.js");
     const { SetAside } = await import("../../../files/disk/set-aside.js");
-    if (stats) new SetAside(setAsideFilesDirectory(settings)).move(at, file, true);
+    if (stats) new SetAside(setAsideFilesDirectory(settings)).move(at, file);
     mkdirSync(path.dirname(file), { recursive: true });
     const snapshot = await machine.snapshot();
     const content = { snapshot, sizeBytes: snapshot.sizeBytes };
