@@ -307,7 +307,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
     "withChecks. The command ran as written on every replica, and a correct query can look the same.",
   commands_unchecked:
     "The previous version lists no commands, or the user deploys while all its members are down.",
-  'served-lists.ts hasServed ? "warning"': "The user has returned to an earlier, shorter list.",
+  "this member does not list": "The user has returned to an earlier, shorter list.",
   sqlite_source_empty: "The option from names an empty file.",
   sqlite_file_created: PAST_THE_NODE,
   "problem sqlite_file_created": PAST_THE_NODE,
