@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../pkg/base/message-of.js";
@@ -39,7 +40,8 @@ export async function runOnce(options: RunOptions, settings: ApplicationSettings
     writeStandardError(
       `nornic-replication: The application runs on ${runsOn}. Run a command that writes listed files there, because this member sets such changes aside\n`,
     );
-  const status = await runCommand(options, settings);
+  const node = await connectLocal(localSocket(settings.config));
+  const status = await runCommand(options, settings, node).finally(() => node.destroy());
   const after = await synchronize("The command has run, but its files may not be replicated");
   if (after.setAsideCount === setAsideCount) return status;
   const kept = settings.definition.from ? " Its writes to the named database stay." : "";
@@ -52,6 +54,7 @@ export async function runOnce(options: RunOptions, settings: ApplicationSettings
 async function runCommand(
   { command, stopTimeoutMs }: RunOptions,
   settings: ApplicationSettings,
+  node?: Socket,
 ): Promise<number> {
   const kill = (): void => processes.signal("SIGKILL");
   handleSignals({
@@ -63,6 +66,8 @@ async function runCommand(
     },
   });
   const processes = startCommand(command, clientEnvironment(settings), { isAttached: true });
+  // A node that dies during a cut leaves the command suspended.
+  node?.resume().on("close", () => processes.signal("SIGCONT"));
   const exit = await processes.exited;
   setTimeout(kill, stopTimeoutMs);
   await processes.gone;
