@@ -1,5 +1,4 @@
-/** What replicated files cost: a commit without a change, a transfer, and a large number of files. */
-import { execFileSync } from "node:child_process";
+/** What replicated files cost: a commit without a change, a transfer, small changes, and many files. */
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,13 +6,35 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { stopAll } from "./application/example.js";
-import { activeOf, createMembers, type Member } from "./files/members.js";
+import { measureBackup, measureDatabase, measureReplacements } from "./files/changes.js";
+import { activeOf, bytesIn, createMembers, type Member } from "./files/members.js";
 import { type Figures, median, saveResults } from "./support/report.js";
 
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 15);
 const MB = 1_000_000;
-const IDLE_MS = 30_000;
+const IDLE_MS = 1_000 * Number(process.env.BENCH_SECONDS ?? 30);
+/** The smaller scale, in files of 40 kB. The larger one has ten times as many. */
+const FILES = 25 * Number(process.env.BENCH_MB ?? 200);
+/** The upper limits of the figures that have one. */
+const LIMITS: Readonly<Record<string, number>> = {
+  diskMbPerSecond: 1,
+  backupKbPerSecond: 5,
+  replicaRatio: 20,
+  timeRatio: 12,
+  addedMib: 100,
+};
+/** While the file `busy` exists, only a suspension gives a cut a stable reading. */
+const CHURN = `
+const timer = setInterval(() => {
+  if (!fs.existsSync("busy")) return;
+  clearInterval(timer);
+  const churn = (n) => {
+    fs.writeFileSync("uploads/churn-" + (n % 100), randomBytes(4_000));
+    if (fs.existsSync("busy")) setImmediate(churn, n + 1);
+  };
+  churn(0);
+}, 250);`;
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now();
@@ -74,9 +95,23 @@ async function measureTransfers(plain: Member, listed: Member): Promise<Figures[
   ];
 }
 
-/** A standalone node starts on existing files of 100 kB, idles, and restarts. */
+/** Commits beside constant changes, and renames every file meanwhile. */
+async function measureSuspension(member: Member): Promise<Figures> {
+  const at = (name: string): string => path.join(member.directory, name);
+  writeFileSync(at("busy"), "");
+  await sleep(500);
+  await member.commit(50);
+  renameSync(at("uploads/first"), at("uploads/second"));
+  const renameMs = await timed(() => member.commit(1));
+  await member.commit(50);
+  rmSync(at("busy"));
+  const { longestSuspensionMs } = await member.admin<Record<string, number>>("/admin/files");
+  return { name: "suspension", renameMs, longestSuspensionMs } as Figures;
+}
+
+/** A standalone node starts on existing files, restarts, idles, and then takes cuts. */
 async function measureScale(home: string, count: number): Promise<Figures> {
-  const [member] = (await createMembers(home, 1, "uploads")) as [Member];
+  const [member] = (await createMembers(home, 1, "uploads", { workload: CHURN })) as [Member];
   const start = (): Promise<number> => {
     member.start();
     return timed(() => activeOf([member]));
@@ -84,7 +119,7 @@ async function measureScale(home: string, count: number): Promise<Figures> {
   const cpuMs = (): number =>
     10 *
     (member.proc("stat", /\) (?:\S+ ){11}(\d+)/) + member.proc("stat", /\) (?:\S+ ){12}(\d+)/));
-  writeFiles(path.join(member.directory, "uploads"), count, MB / 10);
+  writeFiles(path.join(member.directory, "uploads/first"), count, MB / 25);
   await sleep(2_000);
   const firstStartMs = await start();
   const peakMib = member.proc("status", /VmHWM:\s+(\d+)/) / 1024;
@@ -95,19 +130,42 @@ async function measureScale(home: string, count: number): Promise<Figures> {
   const beforeMs = cpuMs();
   await sleep(IDLE_MS);
   const idleCpuPercent = (100 * (cpuMs() - beforeMs)) / IDLE_MS;
-  const dataDirMb =
-    Number.parseInt(execFileSync("du", ["-sb", member.dataDir], { encoding: "utf8" }), 10) / MB;
+  const dataDirMb = bytesIn(member.dataDir) / MB;
+  const suspension = await measureSuspension(member);
+  const busyPeakMib = member.proc("status", /VmHWM:\s+(\d+)/) / 1024;
   await member.stop();
   rmSync(home, { recursive: true });
   return {
+    ...suspension,
     name: `${count} files`,
     firstStartMs,
     peakMib,
+    busyPeakMib,
     restartMs,
     restartReadMb,
     idleCpuPercent,
     dataDirMb,
   };
+}
+
+async function measureScales(home: string): Promise<Figures[]> {
+  const small = await measureScale(path.join(home, "small"), FILES);
+  const large = await measureScale(path.join(home, "large"), 10 * FILES);
+  const ratioOf = (key: string): number => Number(large[key]) / Number(small[key]);
+  const addedOf = (key: string): number => Number(large[key]) - Number(small[key]);
+  const timeRatio = Math.max(...["firstStartMs", "restartMs", "renameMs"].map(ratioOf));
+  const addedMib = Math.max(...["peakMib", "busyPeakMib"].map(addedOf));
+  return [small, large, { name: "ten times the files", timeRatio, addedMib } as Figures];
+}
+
+/** @throws Error if a figure exceeds its limit */
+function checkLimits(rows: readonly Figures[]): void {
+  const exceeded = rows.flatMap((row) =>
+    Object.entries(LIMITS)
+      .filter(([key, limit]) => key in row && !(Number(row[key]) <= limit))
+      .map(([key, limit]) => `${row.name}: ${key} exceeds ${limit}`),
+  );
+  if (exceeded.length > 0) throw new Error(exceeded.join("; "));
 }
 
 export async function run(): Promise<void> {
@@ -132,9 +190,12 @@ export async function run(): Promise<void> {
       if (CASES.test("transfer")) add(...(await measureTransfers(plain, listed)));
       await stopAll();
     }
-    for (const count of CASES.test("scale") ? [2_000, 20_000] : [])
-      add(await measureScale(path.join(home, `${count}`), count));
+    if (CASES.test("database")) add(await measureDatabase(path.join(home, "database")));
+    if (CASES.test("backup")) add(await measureBackup(path.join(home, "backup")));
+    if (CASES.test("replace")) add(await measureReplacements(path.join(home, "replace")));
+    if (CASES.test("scale")) add(...(await measureScales(home)));
     saveResults("files", rows);
+    checkLimits(rows);
   } finally {
     await stopAll();
     rmSync(home, { recursive: true, force: true, maxRetries: 5 });

@@ -1,6 +1,13 @@
 /** Members under `run` with a directory each, whose application commits and times on request. */
 import { type ChildProcess, execFile } from "node:child_process";
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -19,19 +26,26 @@ require("http").createServer((request, response) => {
     return performance.now() - startMs;
   });
   response.end(JSON.stringify(times));
-}).listen(process.env.PORT, "127.0.0.1");`;
+}).listen(process.env.PORT, "127.0.0.1");
+const fs = require("fs"), { randomBytes } = require("crypto");`;
+
+export interface MemberOptions {
+  /** Code that the application runs at its start. It has `fs` and `randomBytes`. */
+  readonly workload?: string;
+  readonly settings?: Environment;
+}
 
 export class Member {
   process: ChildProcess | undefined;
   readonly directory: string;
   readonly #env: Environment;
 
-  constructor(directory: string, env: Environment) {
+  constructor(directory: string, env: Environment, workload = "") {
     this.directory = directory;
     this.#env = env;
     mkdirSync(path.join(directory, "uploads"), { recursive: true });
     symlinkSync(path.resolve("node_modules"), path.join(directory, "node_modules"));
-    writeFileSync(path.join(directory, "app.cjs"), APPLICATION);
+    writeFileSync(path.join(directory, "app.cjs"), APPLICATION + workload);
   }
 
   get dataDir(): string {
@@ -71,17 +85,29 @@ export class Member {
   }
 }
 
-export async function createMembers(home: string, count: number, files = ""): Promise<Member[]> {
+export async function createMembers(
+  home: string,
+  count: number,
+  files = "",
+  { workload, settings }: MemberOptions = {},
+): Promise<Member[]> {
   const ids = ["a", "b", "c"].slice(0, count);
   const topology =
     count === 1 ? ({ mode: "standalone" } as const) : ({ mode: "raft", voters: ids } as const);
-  const cluster = await benchCluster(home, ids, topology);
+  const cluster = await benchCluster(home, ids, topology, settings);
   const ports = await freePorts(2 * count);
   return ids.map((id, at) => {
     const own = { PORT: `${ports[2 * at]}`, NORNICDB_ADMIN_ADDR: `127.0.0.1:${ports[2 * at + 1]}` };
     const env = { ...cluster.environmentOf(id), ...own, ...(files && { NORNICDB_FILES: files }) };
-    return new Member(path.join(home, `${id}.app`), env);
+    return new Member(path.join(home, `${id}.app`), env, workload);
   });
+}
+
+export function bytesIn(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const sizeOf = (name: string): number =>
+    statSync(path.join(directory, name), { throwIfNoEntry: false })?.size ?? 0;
+  return names.reduce((sum, name) => sum + sizeOf(name), 0);
 }
 
 export async function activeOf(members: readonly Member[]): Promise<Member> {

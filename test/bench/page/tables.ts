@@ -149,7 +149,8 @@ function files(read: ReadSaved): string {
     base,
     saved.figure(row, "ratio").toFixed(2),
   ]);
-  const sizes = [2_000, 20_000].map((count) => {
+  const counts = saved.rows.flatMap(({ name }) => /^\d+(?= files$)/.exec(name) ?? []).map(Number);
+  const sizes = counts.map((count) => {
     const figure = (field: string): number => saved.figure(`${count} files`, field);
     return [
       count,
