@@ -37,6 +37,7 @@ export const SHORT_CHAOS = {
   redeployment: { ROUNDS: 2 },
   regions: { CUT_MS: 30_000, WHOLE_MS: 10_000 },
   "regions-verification": { MINUTES: 0.25 },
+  responses: { ROUNDS: 1 },
   rot: { ROUNDS: 2, only: "repairs a follower" },
   run: { ROUNDS: 1, MINUTES: 0.25, MIGRATION_SECONDS: 10, HANG_TIMEOUT: "2s" },
   runaway: { only: "delay no short statement" },

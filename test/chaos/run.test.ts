@@ -1,17 +1,14 @@
 import { once } from "node:events";
 import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { describe, expect, it, onTestFinished } from "vitest";
-import { nodeEnvironment, type Topology } from "../../cmd/testing/launcher/index.js";
+import { describe, expect, it } from "vitest";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { NORNICD } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { SERVER, Server, servingFirst } from "../harness/served.js";
-import { checkLedger, isRunning, LEDGER, Machine, nextWriter } from "../harness/supervised.js";
+import { checkLedger, isRunning, LEDGER, type Machine, nextWriter } from "../harness/supervised.js";
 import { until } from "../harness/until.js";
 import { checkUploads, UPLOADS } from "../harness/uploads.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
-import { NetworkLab } from "./support/network-lab.js";
+import { LAYOUTS, labMachines } from "./support/lab-machines.js";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 const MINUTES = Number(process.env.CHAOS_MINUTES ?? 10);
@@ -23,57 +20,16 @@ const HANG = process.env.CHAOS_HANG_TIMEOUT
 /** From a kill to the first write of the successor, without the application's own start. */
 const FAILOVER_MS = 5_000;
 
-const LAYOUTS: Record<string, { readonly ids: readonly string[]; readonly topology: Topology }> = {
-  standalone: { ids: ["a"], topology: { mode: "standalone" } },
-  ha_standby: {
-    ids: ["a", "b", "witness"],
-    topology: { mode: "ha_standby", members: ["a", "b"], witness: "witness" },
-  },
-  raft: { ids: ["a", "b", "c"], topology: { mode: "raft", voters: ["a", "b", "c"] } },
-  multi_region: {
-    ids: ["eu1", "eu2", "eu3", "us1"],
-    topology: {
-      mode: "multi_region",
-      regions: { eu: ["eu1", "eu2", "eu3"], us: ["us1"] },
-      primaryRegion: "eu",
-    },
-  },
-};
-
-/** Each member runs in a network namespace of its own. */
 async function deploy(mode: string, settings = {}, files = {}) {
-  const { ids, topology } = LAYOUTS[mode];
-  const lab = await NetworkLab.create(ids.length);
-  onTestFinished(() => lab[Symbol.asyncDispose]());
-  const addressOf = (id: string) => `${lab.hosts[ids.indexOf(id)].address}:7688`;
-  const all = ids.map((id, at) => {
-    const env = {
-      ...nodeEnvironment(topology, id, scratchDirectory(), addressOf),
-      ...(mode !== "standalone" && { NORNICDB_CLUSTER_SECRET: "a secret of the chaos lane" }),
-      ...(mode === "ha_standby" && { NORNICDB_CLUSTER_HA_SYNC_MODE: "semi_sync" }),
-      NORNICDB_ADMIN_ADDR: "127.0.0.1:7474",
-      ...settings,
-    };
-    return new Machine(env, files, lab.hosts[at].wrapper);
-  });
-  const witness = all[ids.indexOf("witness")];
-  witness?.node([NORNICD], { NORNICDB_SQLITE_FILE: undefined, NORNICDB_ADMIN_ADDR: undefined });
-  const machines = all.filter((one) => one !== witness);
+  const { machines, healthy, isolate } = await labMachines(mode, settings, files);
   for (const machine of machines) machine.run(LEDGER);
-  const ports = await Promise.all(machines.map((_, at) => lab.forward(at, 7474)));
-  const isHealthy = async (port: number): Promise<boolean> => {
-    const health = await (await fetch(`http://127.0.0.1:${port}/health`)).json();
-    // A node that is still recovering its log responds with an error.
-    return health.replication?.problems.every(({ severity }) => severity === "warning") === true;
-  };
   /** Waits until the deployment survives a failure, and returns the active machine. */
   const settled = async (): Promise<Machine> => {
     await nextWriter(machines);
-    const holds = async () => (await Promise.all(ports.map(isHealthy))).every(Boolean);
-    await until("all members are healthy", holds, 1_200);
+    await healthy();
     return nextWriter(machines);
   };
-  return { lab, machines, settled };
+  return { machines, settled, isolate };
 }
 
 type Deployment = Awaited<ReturnType<typeof deploy>>;
@@ -98,14 +54,7 @@ const FAULTS: Record<string, (deployment: Deployment, active: Machine) => () => 
     signal("SIGSTOP");
     return () => signal("SIGCONT");
   },
-  partition({ lab, machines }, active) {
-    const at = machines.indexOf(active);
-    lab.split(
-      [at],
-      [...lab.hosts.keys()].filter((other) => other !== at),
-    );
-    return () => lab.healAll();
-  },
+  partition: ({ isolate }, active) => isolate(active),
 };
 
 describe.each(Object.keys(LAYOUTS))("%s", requires("namespaces"), (mode) => {

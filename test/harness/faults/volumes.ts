@@ -63,3 +63,16 @@ fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack("I", 2))
 export function cutPower(volume: Volume): void {
   run("python3", "-c", CUT_POWER, volume.directory);
 }
+
+/**
+ * Mounts at a path below a test's own directory, with the arguments of `mount` that precede it.
+ * @returns a function that unmounts lazily, and may be called again
+ */
+export function mountAt(target: string, ...args: string[]): () => void {
+  run("mount", ...args, target);
+  let isMounted = true;
+  return () => {
+    if (isMounted) run("umount", "--lazy", target);
+    isMounted = false;
+  };
+}
