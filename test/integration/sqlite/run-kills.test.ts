@@ -1,0 +1,139 @@
+/** Real writers of every style, killed at random points: the next instance must find one cut. */
+
+import { readFileSync, rmSync } from "node:fs";
+import { describe, expect, it } from "vitest";
+import { requires } from "../../harness/prerequisites.js";
+import { type Instance, missingFrom, STORES, Stores } from "../../harness/stores.js";
+import { isRunning, POLLS, type Program } from "../../harness/supervised.js";
+import { until } from "../../harness/until.js";
+import { repeated, repetition, scaled } from "../../support/lane-sampling.js";
+
+const STYLES = [
+  "WAL",
+  "WAL, two processes",
+  "WAL, a second writer dies",
+  "WAL, exclusive",
+  "WAL, size limit",
+  "WAL, truncated",
+  "WAL, vacuumed",
+  "WAL, reopened",
+  "WAL, spills",
+  "WAL, encrypted",
+  "rollback",
+  "rollback, exclusive",
+  "rollback, encrypted",
+  "replaced file",
+  "rotated log",
+  "index and photos",
+];
+/** A single WAL database is followed without a suspension, so each style also runs alone. */
+const CASES = [
+  { title: "all styles at once", styles: STYLES },
+  ...STYLES.map((style) => ({ title: style, styles: [style] })),
+];
+/** With six kills in a round, the full scale has 216. */
+const ROUNDS = scaled(1, 2);
+
+const KILLS = {
+  /** In a cluster, another member runs the next instance. A single node continues with its disk. */
+  async member(instance: Instance) {
+    await instance.killMember();
+    instance.machine.run(STORES);
+  },
+  /** The same member runs the next instance. */
+  async instance(instance: Instance) {
+    instance.kill();
+  },
+  /** The next instance has only what the log has. */
+  async volume(instance: Instance) {
+    await instance.killMember();
+    rmSync(instance.machine.at("stores"), { recursive: true });
+    instance.machine.run(STORES);
+  },
+};
+
+async function survive(stores: Stores, kills: readonly (keyof typeof KILLS)[]): Promise<void> {
+  for (const machine of stores.machines) machine.run(STORES);
+  let instance = await stores.next();
+  for (let round = 0; round < ROUNDS; round += 1)
+    for (const kill of kills) {
+      await stores.advance(instance);
+      await KILLS[kill](instance);
+      instance = await stores.next();
+    }
+}
+
+describe("each store has what preceded a commit", requires("linux", "sqlite3", "strace"), () => {
+  for (const { title, styles } of CASES) {
+    it(`in a cluster: ${title}`, repetition(styles !== STYLES), async () => {
+      const stores = await Stores.create("raft", styles);
+      await survive(stores, repeated(["member"], ["member", "instance", "member", "member"]));
+    });
+
+    it(`on one node: ${title}`, repetition(title !== "WAL, a second writer dies"), async () => {
+      await survive(await Stores.create("standalone", styles), ["member", "volume"]);
+    });
+  }
+});
+
+describe("run --once", requires("linux"), () => {
+  async function openedBy(writer: Program) {
+    await writer.prints("opened");
+    return JSON.parse(writer.printed("opened")[0]);
+  }
+
+  const isSuspended = (pid: number) => /\) T /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
+
+  it("is part of each cut, and does not stay suspended when the node dies in one", async () => {
+    const stores = await Stores.create("standalone", ["WAL"]);
+    const [machine] = stores.machines;
+    machine.run(STORES);
+    const first = await stores.next();
+    const command = ["sh", "-c", 'echo "pid $$"; exec "$@"', "sh", ...STORES, "rollback"];
+    const writer = machine.once(command);
+    await openedBy(writer);
+    const pid = Number(writer.printed("pid")[0]);
+    try {
+      await until("it has written", async () => first.acknowledged.rollback > 100, POLLS);
+      await until("a cut has suspended it", async () => {
+        expect(writer.printed("failed")).toEqual([]);
+        // A suspension lasts only milliseconds.
+        for (let looks = 0; looks < 2_000; looks += 1)
+          if (isSuspended(pid)) return machine.current.child.kill("SIGKILL");
+        return false;
+      });
+      await until("it is not suspended", async () => !isRunning(pid) || !isSuspended(pid));
+      expect(writer.printed("failed")).toEqual([]);
+    } finally {
+      if (isRunning(pid)) process.kill(pid, "SIGKILL");
+    }
+    await Promise.all([writer.exited, machine.current.exited]);
+    rmSync(machine.at("stores"), { recursive: true });
+    machine.run(STORES);
+    const [{ rollback }] = (await stores.next()).printed("recorded");
+    const reader = machine.once([...STORES, "rollback"]);
+    const opened = await openedBy(reader).finally(() => reader.signal("SIGTERM"));
+    expect(missingFrom(opened, { rollback })).toEqual([]);
+  });
+
+  it("reads one state of a busy database on an idle member", repetition(), async () => {
+    // Large enough for a member to patch it in place.
+    const stores = await Stores.create("raft", ["WAL"], { ACCOUNTS: "60000" });
+    for (const machine of stores.machines) machine.run(STORES);
+    const first = await stores.next();
+    const check = `for (const untilMs = Date.now() + 3000; Date.now() < untilMs; ) {
+      const db = require("better-sqlite3")("stores/WAL/db");
+      const one = (sql) => db.prepare(sql).pluck().get();
+      console.log("found", one("PRAGMA integrity_check"), one("SELECT sum(balance) FROM accounts"));
+      db.close();
+    }`;
+    for (const idle of stores.machines.filter((one) => one !== first.machine)) {
+      const reader = idle.once(["node", "-e", check]);
+      expect(await reader.exited, reader.err).toBe(0);
+      expect([...new Set(reader.printed("found"))]).toEqual(["ok 0"]);
+    }
+    await stores.advance(first);
+    await first.killMember();
+    expect((await stores.next()).run.err).not.toContain("files_set_aside");
+  });
+});
