@@ -7,7 +7,7 @@ import type { Cancel, Logger } from "../../runtime/index.js";
 import { processStartMs } from "../../runtime/node/host-process.js";
 import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
 import { FILE_LIMITS } from "../limits.js";
-import { ListedPaths } from "../listed-paths.js";
+import { isInside, ListedPaths } from "../listed-paths.js";
 import {
   type Diagnosis,
   diagnose,
@@ -87,8 +87,10 @@ export class UnlistedFiles {
     if (atMs === undefined) return;
     const scan = async (): Promise<void> => {
       const files = await scanForChanges(settings, new ListedPaths(settings), atMs);
-      const known = new Set(this.#findings().map(({ file }) => file));
-      const added = files.filter((one) => !known.has(one)).slice(0, FILE_LIMITS.unlistedKeptMax);
+      // Another program may have written a path that the preload has refused.
+      const known = this.#findings().filter(({ kind }) => kind !== "refused");
+      const isNew = (one: string): boolean => !known.some(({ file }) => isInside(one, file));
+      const added = files.filter(isNew).slice(0, FILE_LIMITS.unlistedKeptMax);
       appendFindings(
         journal,
         added.map((file) => ({ file, kind: "scanned", atMs })),

@@ -65,7 +65,7 @@ it("a standalone run refuses nothing, and doctor prints the settings that a fail
 it("WR-1 WR-3 a cluster refuses unlisted writes, and a move that would lose another program's", async () => {
   const app = `${ATTEMPT}
     const db = new Database("app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");
-    attempt("file", () => fs.writeFileSync("secret", "x"));
+    attempt("file", () => fs.writeFileSync("key", "x"));
     attempt("database", () => new Database("App.db"));
     attempt("copy", () => db.exec("VACUUM INTO 'copy.db'"));
     attempt("local", () => fs.writeFileSync("debug.log", "x"));
@@ -83,7 +83,7 @@ it("WR-1 WR-3 a cluster refuses unlisted writes, and a move that would lose anot
   expect(await nornicctl(others[0], "step-down")).toMatch(/stays leader: .* written key, which/);
   expect(active.current.err).not.toContain("application_moving");
   expect(await nornicctl(others[0], "doctor")).toMatch(
-    /^exit 2\n.*may not write App\.db, copy\.db, secret.*NORNICDB_FILES=App\.db,copy\.db,key,secret /s,
+    /^exit 2\n.*may not write App\.db, copy\.db, key.*NORNICDB_FILES=App\.db,copy\.db,key /s,
   );
 
   const script = others[0].once(["node", "-e", `fs.writeFileSync("report", "x")`]);
