@@ -50,7 +50,6 @@ export const FILE_LIMITS = {
   seedResponseMs: 5_000,
   /** The scan for files that are not listed. */
   scannedEntriesMax: 20_000,
+  /** The directories with unlisted writes that are recorded, and the files of each. */
   unlistedKeptMax: 200,
-  firstScanMs: 10_000,
-  scanIntervalMsMax: 300_000,
 } as const;

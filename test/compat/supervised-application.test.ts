@@ -16,6 +16,7 @@ import {
   unpackReleased,
 } from "../harness/released-files.js";
 import { checkLedger, Machine, nextWriter } from "../harness/supervised.js";
+import { until } from "../harness/until.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 
 const QUERIES = [
@@ -183,3 +184,28 @@ it(`a node serves large values to its drivers, and refuses those of ${PREVIOUS_R
   expect(await released.exited).not.toBe(0);
   expect(released.err).toContain("is of another release of nornic-replication");
 });
+
+it(
+  "WR-4 an instance that has started below the newest level is refused a write after the raise",
+  requires("history"),
+  async () => {
+    const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
+    const [env] = await clusterEnvironments("raft");
+    const [own] = env.NORNICDB_CLUSTER_RAFT_PEERS.split(",");
+    const open = `require("better-sqlite3")("app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");`;
+    const machine = new Machine({ ...env, NORNICDB_CLUSTER_RAFT_PEERS: own });
+    const founder = machine.node([released, "run", "--", "node", "-e", open]);
+    expect(await founder.exited, founder.err).toBe(0);
+    const app = `${open} console.log("running");
+      process.stdin.on("data", () => fs.writeFile("late", "", (error) => console.log("outcome", error?.code)));`;
+    const run = machine.run(["node", "-e", app]);
+    await run.prints("running");
+    expect(await nornicctl(machine, "upgrade", "finish")).toMatch(/^raised/);
+    const state = path.join(env.NORNICDB_DATA_DIR, "local/write-state");
+    await until("the node has told the instance", async () =>
+      readFileSync(state, "utf8").includes("true"),
+    );
+    run.child.stdin.write("\n");
+    await run.prints("outcome EROFS");
+  },
+);
