@@ -60,8 +60,8 @@ module.exports = {
   ...layers(
     "pkg/files",
     BELOW_FILES,
-    ["limits", "listed-paths", "protocol", "random-name"],
-    ["core", "disk", "thread", "node"],
+    ["limits", "listed-paths", "path-rules", "protocol", "random-name"],
+    ["unlisted", "output", "core", "disk", "thread", "node"],
   ),
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
