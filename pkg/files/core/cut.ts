@@ -33,8 +33,8 @@ export interface Cut<R extends Reading = Reading> {
   last: string | undefined;
   rounds: number;
   suspensions: number;
-  /** The files that have changed during every suspension. */
-  suspects: readonly string[] | undefined;
+  /** For each unit that the instance may have changed: during how many suspensions it has changed. */
+  disturbances: Map<string, number> | undefined;
 }
 
 export type CutStep =
@@ -62,7 +62,7 @@ export function newCut<R extends Reading>(
     last: undefined,
     rounds: 0,
     suspensions: 0,
-    suspects: undefined,
+    disturbances: undefined,
   };
 }
 
@@ -79,7 +79,9 @@ export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES
   for (const [path, { isTorn }] of readings) if (isTorn) unread.add(path);
   if (awaitRenamed(cut, rules)) return read(cut, phase, input);
   const disturbing = [...unread].filter(
-    (path) => readings.get(path)?.kind !== "deferred" && !restless.has(unitOf(path)),
+    (path) =>
+      readings.get(path)?.kind !== "deferred" &&
+      !rules.isExcused(restless.has(unitOf(path)), phase === "suspended"),
   );
   const units = new Set(disturbing.map(followedOf));
   const followed = cut.last !== undefined && readings.get(cut.last)?.isFollowed ? cut.last : "";
@@ -87,17 +89,24 @@ export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES
   const mayFollow = units.size === 1 && [...units].every(input.canFollow);
   if (phase === "reading" && cut.rounds < ROUNDS_MAX && (input.wasLong || mayFollow))
     return read(cut, phase, input);
-  if (phase === "suspended") {
-    const now = new Set(disturbing.map(unitOf));
-    cut.suspects = (cut.suspects ?? [...now]).filter((unit) => now.has(unit));
-  }
-  if (cut.suspensions === ROUNDS_MAX) {
-    for (const unit of cut.suspects ?? []) restless.add(unit);
-    return finish(cut);
-  }
+  const counts = phase === "suspended" ? countDisturbances(cut, disturbing) : [];
+  if (cut.suspensions >= ROUNDS_MAX && !rules.mustRepeat(counts, ROUNDS_MAX)) return finish(cut);
   cut.suspensions += 1;
   cut.phase = "suspending";
   return { kind: "suspend" };
+}
+
+/** What first changes after the first suspended round has nothing of the instance, and is not counted. */
+function countDisturbances(cut: Cut, paths: readonly string[]): number[] {
+  cut.disturbances ??= new Map([...cut.readings.keys()].map((path) => [unitOf(path), 0]));
+  const { disturbances, restless } = cut;
+  return [...new Set(paths.map(unitOf))].flatMap((unit) => {
+    const before = disturbances.get(unit);
+    if (before === undefined) return [];
+    disturbances.set(unit, before + 1);
+    if (before + 1 >= ROUNDS_MAX) restless.add(unit);
+    return before + 1;
+  });
 }
 
 /** A followed database comes last, so that it has every commit that precedes another reading. */

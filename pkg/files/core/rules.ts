@@ -30,6 +30,16 @@ export const FILE_RULES = {
     return changed.size === Number(changed.has(followed));
   },
 
+  /** FS-4: only a suspension shows that a change is still an outside program's, and not the instance's. */
+  isExcused(isRestless: boolean, isSuspended: boolean): boolean {
+    return isRestless && isSuspended;
+  },
+
+  /** FS-4: no cut leaves out a change of the instance before that file has disturbed `max` suspensions. */
+  mustRepeat(disturbances: readonly number[], max: number): boolean {
+    return disturbances.some((count) => count < max);
+  },
+
   /** FS-10: a file that is among `inodes` stays in the log under one of its names. */
   keepsContent(inode: number | undefined, inodes: ReadonlySet<number | undefined>): boolean {
     return inode !== undefined && inodes.has(inode);

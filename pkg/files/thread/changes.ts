@@ -103,9 +103,10 @@ export class Changes {
   /**
    * Makes the reported paths pending, with what differs below them.
    * @param readings - of a cut, which has just passed the barrier
+   * @param wasSuspended - since the last call, so that an equal stamp outweighs lost events
    * @returns the paths that have changed since the last call
    */
-  async take(pause: Pause, readings?: Readings): Promise<Set<string>> {
+  async take(pause: Pause, readings?: Readings, wasSuspended = false): Promise<Set<string>> {
     const { directories } = this.#deps;
     this.poll({ withMounts: false });
     const [reported, moved] = [this.#reported, this.#moved];
@@ -115,7 +116,11 @@ export class Changes {
       changed.add(file);
       if (!this.pending.has(file)) this.pending.set(file, sinceMs);
     };
-    for (const [file, sinceMs] of reported) add(file, sinceMs);
+    const hasStamp = (file: string): boolean =>
+      readings?.has(file) === true &&
+      readings.get(file)?.stamp.text === orUndefined(() => stampOf(file, statOf(file)).text);
+    for (const [file, sinceMs] of reported)
+      if (!(wasSuspended && moved.has(file) && hasStamp(file))) add(file, sinceMs);
     try {
       const tops = new Set([...moved].filter((file) => this.#isTree(file, readings)));
       const all = directories.active.map(({ absolute }) => absolute);
@@ -124,10 +129,10 @@ export class Changes {
       const scanned = new Set([...tops, ...polled]);
       const onDiffers = ({ file }: Place): void => void (readings?.has(file) || add(file));
       for (const top of scanned) if (!isBelow(top, scanned)) await this.scan(top, pause, onDiffers);
-      for (const [file, { stamp }] of readings ?? []) {
-        const now = (): string => stampOf(file, statOf(file)).text;
-        if (isBelow(file, tops) || (polled.length > 0 && (orUndefined(now) ?? "") !== stamp.text))
-          add(file);
+      for (const file of readings?.keys() ?? []) {
+        const isUnsure = isBelow(file, tops);
+        if (isUnsure && !wasSuspended) add(file);
+        else if ((isUnsure || polled.length > 0) && !hasStamp(file)) add(file);
       }
       this.poll({ withMounts: true });
       return changed;

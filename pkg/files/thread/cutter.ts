@@ -32,7 +32,7 @@ export interface CutRequest extends Pick<ReadContext, "waitedMs"> {
   readonly pending: Iterable<string>;
   placeAt(file: string): Place | undefined;
   /** Passes the barrier. @returns the paths that have changed since the last call */
-  changes(readings: ReadContext["readings"], pause: Pause): Promise<ReadonlySet<string>>;
+  changes(cut: Cut<PathReading>, pause: Pause): Promise<ReadonlySet<string>>;
   /** Sees the stable cut before anything of it takes effect. @returns false to drop it */
   accepts(cut: Cut<PathReading>): boolean;
   readonly extra?: Pick<FilesEntry, "seeded" | "sweeps"> | undefined;
@@ -69,6 +69,8 @@ export class Cutter {
     this.#sending = sending;
     this.#stager = stager;
     this.reader = new PathReader(deps, stager);
+    // The thread may end before the cut notices.
+    sending.signal.addEventListener("abort", () => void this.#resume().catch(() => {}));
   }
 
   get isSuspending(): boolean {
@@ -111,7 +113,8 @@ export class Cutter {
     const canFollow = (file: string): boolean =>
       (readings.get(file)?.trail ?? this.reader.trails.get(file))?.cursor !== undefined;
     for (let wasLong = false; ; ) {
-      const changed = await request.changes(readings, pause);
+      const changed = await request.changes(cut, pause);
+      this.#sending.signal.throwIfAborted();
       const step = stepCut(cut, { changed, wasLong, canFollow });
       const startMs = systemClock.monotonicMs();
       if (step.kind === "stable") return;
@@ -182,6 +185,10 @@ export class Cutter {
       await readOne(file);
       await pause();
     }
+    // A close gives no event, and a commit that was followed afterwards may name the file.
+    this.reader.openFiles.expire();
+    for (const file of attempt.hasPatches ? files : [])
+      if (cut.readings.get(file)?.kind === "deferred") await readOne(file);
   }
 
   /** Before anything is read, so that a file past a limit costs nothing. */

@@ -310,11 +310,15 @@ export class FileMember {
 
   /** What cannot be logged is left to the start, which reports it or sets it aside. */
   async #supply(cutter: Cutter, places: readonly Place[]): Promise<void> {
-    const { directories, record } = this.#deps;
+    const { directories, record, replica } = this.#deps;
     const readMs = systemClock.wallMs();
     const taken = await cutter.take({
       pending: places.map(({ file }) => file),
-      placeAt: (file) => directories.placeAt(file),
+      placeAt(file) {
+        const at = directories.placeAt(file);
+        // Another member may have supplied it since the comparison.
+        return at && replica.files.get(at)?.content ? undefined : at;
+      },
       changes: async () => new Set(),
       waitedMs: () => undefined,
       accepts: () => true,

@@ -149,7 +149,7 @@ export class PathReader {
     const isRecent = !hasPatches && (open || isDatabase) && (waitedMs ?? deferMs) < deferMs;
     if (isRecent || (!hasPatches && hasHotJournal(at.file))) return { ...blank, kind: "deferred" };
     const startMs = systemClock.monotonicMs();
-    const staged = image.cursor ? [] : (this.#stager?.hashesOf(stats, appender?.link) ?? []);
+    const staged = image.cursor ? [] : (this.#stager?.hashesOf(image, appender?.link) ?? []);
     const state = await compareFile(this.#deps, read, appender, staged);
     if (loggedBytes > 0) this.#timeRead(read, systemClock.monotonicMs() - startMs);
     const hasChanged = stampOf(at.file, statOf(at.file)).text !== blank.stamp.text;

@@ -35,8 +35,9 @@ export async function publishSet(
     const key = to.path === "" ? { root: `${to.root}-journal` } : { path: `${to.path}-journal` };
     places.set(`${to.file}-journal`, { ...to, ...key, file: `${to.file}-journal` });
   }
-  await deps.replica.inSnapshot(async () => {
+  const keptIndex = await deps.replica.inSnapshot(async () => {
     for (const at of places.values()) await keepLogged(deps, at);
+    return deps.replica.files.totals().index;
   });
   const cutter = new Cutter(deps, {
     source: randomName(),
@@ -53,6 +54,8 @@ export async function publishSet(
     changes: async () => new Set(),
     waitedMs: () => undefined,
     accepts({ readings }) {
+      if ([...readings.values()].some(({ base }) => base > keptIndex))
+        throw new Superseded("a newer version is not set aside");
       const left = [...readings.values()].find(({ kind }) => kind !== "read");
       const cause = messageOf(left?.error ?? "it is being written, or has a hot journal");
       return !left || refuse("CONFLICT", `${nameOf(left.at)}: ${cause}`, "name the other paths");

@@ -17,6 +17,7 @@ import type { MemberDeps, Stay } from "./deps.js";
 import { LostDirectory, type Place } from "./directories.js";
 import type { Following } from "./following.js";
 import type { PathReading } from "./path-reader.js";
+import { Publisher, type Sending } from "./publisher.js";
 import { doubted, stampToRecord } from "./record.js";
 import { Superseded } from "./replica-access.js";
 import { Stager } from "./stager.js";
@@ -58,6 +59,9 @@ export class Publishing {
   #scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
   #scanning: Promise<void> | undefined;
   #mapped: ReadonlySet<string> = new Set();
+  /** An entry has failed, and may still take effect. */
+  #isInDoubt = false;
+  readonly #sending: Sending;
 
   constructor(deps: PublishingDeps, stay: Stay) {
     this.#deps = deps;
@@ -66,11 +70,13 @@ export class Publishing {
     const sending = {
       ...stay,
       isAwaited: () => all().some(({ purpose }) => purpose === "commit"),
-      onFailure(error: unknown): void {
+      onFailure: (error: unknown): void => {
+        this.#isInDoubt = true;
         for (const { purpose, done } of all())
           if (purpose === "commit") done.reject(notLogged(messageOf(error)));
       },
     };
+    this.#sending = sending;
     this.stager = new Stager(deps, sending, this.#pause);
     this.#cutter = new Cutter(deps, sending, this.stager);
     stay.signal.addEventListener("abort", () =>
@@ -218,10 +224,14 @@ export class Publishing {
 
   async #takeCut(purposes: ReadonlySet<Purpose>): Promise<void> {
     const { changes, directories, replica } = this.#deps;
+    // Otherwise a cut that equals the replica would need no entry, and the older one would follow it.
+    if (this.#isInDoubt) await new Publisher(this.#deps, this.#sending).finish({});
     await replica.open();
     await this.#followOthers();
     this.#reportClosed();
     const readMs = systemClock.wallMs();
+    // After an entry in doubt, the record may lack the inode by which a rename is recognized.
+    const awaitsAll = purposes.has("stop") || this.#isInDoubt;
     const sweeps = purposes.size === 0 && this.#wantsSweep;
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
@@ -229,15 +239,16 @@ export class Publishing {
     const taken = await this.#cutter.take({
       pending: changes.pending.keys(),
       placeAt: (file) => directories.placeAt(file),
-      async changes(readings, pause) {
+      async changes({ readings, phase }, pause) {
         await changes.watcher.passBarrier();
-        return changes.take(pause, readings);
+        return changes.take(pause, readings, phase === "suspended");
       },
-      waitedMs: (file) => (purposes.has("stop") ? undefined : waitedMs(file)),
+      waitedMs: (file) => (awaitsAll ? undefined : waitedMs(file)),
       accepts: (cut) => this.#accepts(cut, purposes, waitedMs),
       // FS-11: an entry at each start tells the other members that their disks are outdated.
       extra: purposes.has("start") ? { seeded: [] } : sweeps ? { sweeps } : undefined,
     });
+    this.#isInDoubt = false;
     if (taken !== undefined) this.#record(taken, readMs);
   }
 
@@ -291,11 +302,17 @@ export class Publishing {
   #record({ cut, logged }: TakenCut, readMs: number): void {
     const { changes, faults, record } = this.#deps;
     const { reader, restless } = this.#cutter;
-    for (const [file, { kind, at, inode }] of cut.readings) {
-      if (kind !== "deferred") changes.pending.delete(file);
-      if (kind === "read") faults.delete(file);
-      if (kind !== "deferred" || !restless.has(unitOf(file))) continue;
-      const cause = "a program outside the application keeps changing it";
+    const held = new Set(logged.map(([reading]) => reading));
+    for (const [file, reading] of cut.readings) {
+      const { kind, at, inode } = reading;
+      if (kind === "failed" || held.has(reading)) changes.pending.delete(file);
+      if (held.has(reading)) faults.delete(file);
+      if (kind === "read" ? held.has(reading) : kind === "failed" || !restless.has(unitOf(file)))
+        continue;
+      const cause =
+        kind === "read"
+          ? "its former content was renamed to a path that is not replicated"
+          : "a program outside the application keeps changing it";
       faults.set(file, { kind: "skipped", path: nameOf(at), cause, inode });
     }
     const nowMs = systemClock.monotonicMs();

@@ -18,7 +18,10 @@ export interface RecordedFile {
 
 /** A stamp that does not stand for the content yet matches no file, but still has the inode. */
 export function stampToRecord({ text, changedMs }: Stamp, readMs = systemClock.wallMs()): string {
-  return Math.abs(readMs - changedMs) < FILE_LIMITS.racyMs ? doubted(text) : text;
+  const { racyMs } = FILE_LIMITS;
+  // The reading was at some time from `readMs` until now.
+  const isRacy = changedMs > readMs - racyMs && changedMs < systemClock.wallMs() + racyMs;
+  return isRacy ? doubted(text) : text;
 }
 
 export const doubted = (stamp: string): string => stamp.replace(/^\d+/, "?");

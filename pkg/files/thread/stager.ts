@@ -27,6 +27,13 @@ interface Staged {
 const keyOf = ({ dev, ino }: Stats): string => `${dev} ${ino}`;
 const versionOf = ({ size, mtimeMs }: Stats): string => `${size} ${mtimeMs}`;
 
+/** A file may have been truncated, and a new one often gets the inode and descriptor of a deleted one. */
+function hasEnds(image: FileImage, hashes: readonly string[]): boolean {
+  const has = (number: number): boolean => hashOf(image.read(number)) === hashes[number];
+  const count = hashes.length;
+  return count > 0 && count <= chunkCount(image.size) && has(0) && has(count - 1);
+}
+
 export class Stager {
   /** The digests of the chunks of growing files, by their number and hash, which their next patch needs. */
   readonly sums = new Map<string, bigint>();
@@ -57,11 +64,11 @@ export class Stager {
   }
 
   /** The hashes of its first chunks, as far as they are known without a read. */
-  hashesOf(stats: Stats, appender: string | undefined): readonly string[] {
-    const staged = this.#staged.get(keyOf(stats));
+  hashesOf(image: FileImage, appender: string | undefined): readonly string[] {
+    const staged = this.#staged.get(keyOf(image.stats));
     const isAppended = appender !== undefined && staged?.appender === appender;
-    const isValid = isAppended && staged.hashes.length * FILE_CHUNK_BYTES <= stats.size;
-    return staged && (isValid || staged.version === versionOf(stats)) ? staged.hashes : [];
+    const isKnown = isAppended || staged?.version === versionOf(image.stats);
+    return staged && isKnown && hasEnds(image, staged.hashes) ? [...staged.hashes] : [];
   }
 
   /** Continues in the background with an open file. The cut that takes it reports any error. */
@@ -114,6 +121,7 @@ export class Stager {
     return FileImage.use(file, async (image) => {
       if (keyOf(image.stats) !== keyOf(stats) || image.cursor) throw new Error("another file");
       if (stats.size > FILE_LIMITS.totalBytesMax) throw new Error("too large");
+      if (!hasEnds(image, hashes)) hashes.length = 0;
       for (let number = hashes.length, isChecked = false; number < count; number += 1) {
         await this.#pause();
         const bytes = image.read(number, stats.size);
