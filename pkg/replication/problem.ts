@@ -76,6 +76,7 @@ export type ProblemCode =
   | "files_set_aside"
   | "files_refused"
   | "files_unlisted"
+  | "files_unheld"
   | "files_unencrypted"
   | "no_primary_region"
   | "region_waiting"

@@ -141,6 +141,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   file_set_aside: KEPT,
   "problem files_slow_database": "Cuts take longer, and every response still waits for its own.",
   "problem files_interrupted": "Nothing that followed the change was acknowledged.",
+  "problem files_unheld": "In a cluster it does not serve, or keeps the format level from rising.",
   "problem files_near_limit": "It precedes the refusal.",
   "problem files_behind": "Commits and responses wait for the changes before them.",
   file_failed: "The instance that made the change was ended, or the member starts none.",

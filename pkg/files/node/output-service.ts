@@ -3,7 +3,9 @@
 import type { Socket } from "node:net";
 import path from "node:path";
 import { messageOf } from "../../base/message-of.js";
+import { PROBLEM_KINDS, problemIf } from "../../replication/catalogue.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
+import type { HealthProblem } from "../../replication/problem.js";
 import { delay } from "../../runtime/index.js";
 import { canonicalPath } from "../../runtime/node/canonical-path.js";
 import { systemRandom } from "../../runtime/node/random.js";
@@ -28,16 +30,8 @@ export interface OutputDeps {
   hasLevel(): boolean;
 }
 
-export const UNHELD_REMEDY =
-  "serve from a Node.js process that keeps NODE_OPTIONS, or set NORNICDB_FILES_SYNC_MODE=async on every member to accept that";
-
-export const unheldText = (program: string): string =>
-  `${program} listens without the preload, so its responses cannot wait for its files, and a failover can lose what they have acknowledged`;
-
 /** The held output of one instance. */
 export class OutputService {
-  /** The program that listens, if no thread with held output does. It outlasts the instance. */
-  unheldServer: string | undefined;
   /** For the instance's processes. */
   readonly env: Readonly<Record<string, string>>;
   readonly #deps: OutputDeps;
@@ -48,6 +42,8 @@ export class OutputService {
   readonly #waits = new Set<{ readonly sinceMs: number }>();
   #isHolding: boolean;
   #isEnded = false;
+  /** The program that listens, if no thread with held output does. It outlasts the instance. */
+  #unheldProgram: string | undefined;
   readonly #cancelPolls: (() => void) | undefined;
 
   /** @param term - of the leadership in which the instance starts */
@@ -78,10 +74,19 @@ export class OutputService {
    * @returns why the instance must not serve
    */
   judgeServer(program: string | undefined): string | undefined {
-    this.unheldServer = this.hasListener ? undefined : program;
-    const mayServe = !this.#isHolding || this.#deps.replicator.mode() === "standalone";
-    if (this.unheldServer === undefined || mayServe) return undefined;
-    return `${unheldText(this.unheldServer)}; ${UNHELD_REMEDY}`;
+    this.#unheldProgram = this.hasListener ? undefined : program;
+    return this.#isHolding && this.#isReplicated ? this.#refusal() : undefined;
+  }
+
+  problems(): HealthProblem[] {
+    const program = this.#unheldProgram;
+    const cause = `${program} listens without the preload, so its responses cannot wait for its files, and a failover can lose what they have acknowledged`;
+    return problemIf("files_unheld", program !== undefined && cause);
+  }
+
+  /** What the next format level would refuse. */
+  upgradeObstacle(): string | undefined {
+    return !this.#isHolding && this.#isReplicated ? this.#refusal() : undefined;
   }
 
   /** Takes a paused link. */
@@ -104,6 +109,14 @@ export class OutputService {
     this.#isEnded = true;
     this.#cancelPolls?.();
     for (const socket of this.#links.keys()) socket.destroy();
+  }
+
+  get #isReplicated(): boolean {
+    return this.#deps.replicator.mode() !== "standalone";
+  }
+
+  #refusal(): string | undefined {
+    return this.problems()[0]?.message.concat("; ", PROBLEM_KINDS.files_unheld.remedy);
   }
 
   #onMessage(socket: Socket, message: ThreadMessage): void {

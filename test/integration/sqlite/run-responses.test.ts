@@ -9,13 +9,10 @@ import { connect as connectTls } from "node:tls";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import {
-  clusterEnvironments,
-  type EmbeddedMode,
-  type Environment,
-} from "../../harness/embedded-cluster.js";
+import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
 import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
 import { nodeSqliteDirectory, requires } from "../../harness/prerequisites.js";
+import { buildReleased } from "../../harness/released.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { Server } from "../../harness/served.js";
 import { isRunning, Machine, POLLS, Program } from "../../harness/supervised.js";
@@ -191,27 +188,47 @@ it("HO-1 a running instance starts to hold its output when the format level is r
 describe("a server without the preload", requires("linux"), () => {
   const script = `require("http").createServer().listen(process.env.PORT, "${host}", () => console.log("listens"))`;
   const NATIVE = ["env", "-u", "NODE_OPTIONS", "node", "-e", script];
+  const NAMED = /node listens without the preload.*NORNICDB_FILES_SYNC_MODE=async/s;
 
-  async function start(settings: Environment, release?: string): Promise<Server> {
-    const server = await Server.create({ NORNICDB_FILES: "data", ...settings });
-    if (release) unpackReleased(release, "files", server.directory);
-    server.run(NATIVE);
-    return server;
+  async function singleVoter(): Promise<Server> {
+    const [env] = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
+    const [own] = env.NORNICDB_CLUSTER_RAFT_PEERS.split(",");
+    return Server.create({ ...env, NORNICDB_CLUSTER_RAFT_PEERS: own });
+  }
+
+  async function expectServing(server: Server): Promise<void> {
+    await server.run(NATIVE).prints("listens");
+    await server.serves();
   }
 
   it("HO-5 does not serve in a replicated mode, unless the mode is async", async () => {
-    const [env] = await clusterEnvironments("raft");
-    const alone = {
-      ...env,
-      NORNICDB_CLUSTER_RAFT_PEERS: env.NORNICDB_CLUSTER_RAFT_PEERS?.split(",")[0],
-    };
-    const server = await start(alone);
-    await server.current.prints("does not serve: node listens without the preload");
+    const server = await singleVoter();
+    await server.run(NATIVE).prints("does not serve: node listens without the preload");
     expect(await server.passes("/serving")).toBe(false);
-    expect(await server.ctl("doctor")).toContain("NORNICDB_FILES_SYNC_MODE=async");
     await server.current.signal("SIGTERM");
     Object.assign(server.settings, { NORNICDB_FILES_SYNC_MODE: "async" });
-    await server.run(NATIVE).prints("listens");
-    await server.serves();
+    await expectServing(server);
+  });
+
+  it("HO-5 serves standalone, and doctor names it", async () => {
+    const server = await Server.create({ NORNICDB_FILES: "data" });
+    await expectServing(server);
+    expect(await server.ctl("doctor")).toMatch(NAMED);
+  });
+
+  it("HO-5 serves below the format level, and keeps it from rising", {
+    ...requires("history"),
+    timeout: 240_000,
+  }, async () => {
+    const server = await singleVoter();
+    const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
+    const write = `require("better-sqlite3")("app.db").exec("CREATE TABLE t (v)")`;
+    expect(await server.node([released, "run", "--", "node", "-e", write]).exited).toBe(0);
+    await expectServing(server);
+    expect(await server.ctl("doctor")).toMatch(NAMED);
+    expect(await server.ctl("upgrade", "finish")).toMatch(
+      new RegExp(`^exit [^0].*${NAMED.source}`, "s"),
+    );
+    expect(await server.passes("/serving")).toBe(true);
   });
 });

@@ -7,10 +7,14 @@ import type { FileInstance, FileService } from "../../../files/node/service.js";
 import type { UnlistedFiles } from "../../../files/node/unlisted.js";
 import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
 import type { AnyReplicator } from "../../../replication/client/index.js";
-import { stateProblemsOf } from "../../../replication/client/state-problems.js";
-import { LEVEL_NEWEST } from "../../../replication/ports/format-level.js";
+import {
+  reportStateProblems,
+  stateProblemsOf,
+} from "../../../replication/client/state-problems.js";
+import { reportUpgradeObstacle } from "../../../replication/client/upgrade-obstacles.js";
 import type { Logger } from "../../../runtime/index.js";
 import { invalid } from "../../../sqlite/errors.js";
+import { CUTS_LEVEL } from "../../../sqlite/format/files.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
@@ -109,8 +113,10 @@ export class ApplicationFiles {
       paths: new ListedPaths(settings),
       replicator,
       socketFile: localSocket(config),
-      hasLevel: () => machine.format().level >= LEVEL_NEWEST,
+      hasLevel: () => machine.format().level >= CUTS_LEVEL,
     };
+    reportStateProblems(replicator, () => files.#output?.problems() ?? []);
+    reportUpgradeObstacle(replicator, () => files.#output?.upgradeObstacle());
     outputLinks.accept = (socket) =>
       files.#output ? files.#output.accept(socket) : socket.destroy();
     return files;
