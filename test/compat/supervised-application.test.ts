@@ -73,6 +73,19 @@ describe("the data of `run` of d287e9c5 opens intact", () => {
     expect(run.lines).toHaveLength(1);
   });
 
+  it("and its database becomes a listed one only at level 14", async () => {
+    const named = { NORNICDB_DATA_DIR: "app.db.nornic" };
+    const machine = new Machine(named);
+    unpackReleased(release, "run", machine.directory);
+    await nornicctl(machine, "sqlite", "leave");
+    Object.assign(named, { NORNICDB_SQLITE_FILE: undefined, NORNICDB_FILES: "app.db" });
+    const run = machine.run(["node", "-e", READER]);
+    await run.prints("no instance below format level 14");
+    await nornicctl(machine, "upgrade", "finish");
+    expect(await run.exited, run.err).toBe(0);
+    expect(run.lines.map((line) => JSON.parse(line))).toEqual([expected]);
+  });
+
   it("after a restore that replays an import, a schema edit and local times", async () => {
     const machine = new Machine();
     const backup = unpackReleased(release, "run-backup", scratchDirectory());

@@ -1,9 +1,10 @@
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
+import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
 import { Machine, POLLS } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
@@ -173,7 +174,7 @@ it("refuses a list that holds the command's script, unless the script is local",
   expect(await machine.run(["node", "src/app.js"]).exited).toBe(0);
 });
 
-it.each(["current", "missing"])(
+it.each(["current", "outdated"])(
   "a named database becomes a listed one, whose copy is %s",
   async (copy) => {
     const named = { NORNICDB_SQLITE_FILE: "data/app.db", NORNICDB_FILES: "data" };
@@ -184,20 +185,42 @@ it.each(["current", "missing"])(
     expect(await machine.run(add("b")).exited).toBe(78);
     const [, dataDir] = /nornicctl sqlite leave --data-dir (\S+)/.exec(machine.current.err);
     Object.assign(machine.settings, { NORNICDB_DATA_DIR: dataDir });
-    if (copy === "missing") {
+    if (copy === "outdated") {
       rmSync(machine.at("data/app.db"));
       await machine.run(add("b")).prints("the log has a named database");
       await machine.current.signal("SIGTERM");
     }
     expect((await nornicctl(machine, "sqlite", "leave", "--data-dir", dataDir)).exit).toBe(0);
-    if (copy === "missing") rmSync(machine.at("data/app.db"));
+    if (copy === "outdated") {
+      machine.write("older.db", "");
+      renameSync(machine.at("older.db"), machine.at("data/app.db"));
+    }
     expect([await machine.run(add("b")).exited, machine.current.lines]).toEqual([0, ["rows a,b"]]);
 
     // A member that still names it would serve the old rows.
-    if (copy === "missing") return;
+    if (copy === "outdated") return;
     machine.write("data/app.db", guard);
     Object.assign(machine.settings, named);
     await machine.run(add("c")).prints("with data that the named database lacks");
     expect(machine.current.lines).toEqual([]);
   },
 );
+
+it("the launcher keeps its nodes outside a listed directory", async () => {
+  const machine = new Machine(ONLY_FILES, FILES);
+  const flags =
+    `--run --mode standalone --cluster-port ${await freePorts(1)} --http-port 0 --port 0 --`.split(
+      " ",
+    );
+  const launcher = machine.node([LAUNCHER, "cluster", ...flags, ...serve("a")]);
+  try {
+    await launcher.prints("| rows a");
+    expect(await machine.node([LAUNCHER, "cluster", "status"]).exited).toBe(0);
+    expect([".nornic-single", "data"].map((name) => existsSync(machine.at(name)))).toEqual([
+      true,
+      false,
+    ]);
+  } finally {
+    await launcher.signal("SIGTERM");
+  }
+});
