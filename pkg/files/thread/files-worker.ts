@@ -1,7 +1,10 @@
 import { type MessagePort, workerData } from "node:worker_threads";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
 import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
 import type { FilesHost } from "../protocol.js";
 import { fileHandlers } from "./handlers.js";
+
+collectOnRequest();
 
 const { port, hostPort } = workerData as Record<"port" | "hostPort", MessagePort>;
 const host = connectCalls<FilesHost>(hostPort);

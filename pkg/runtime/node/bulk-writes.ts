@@ -3,7 +3,7 @@ import { BroadcastChannel, getEnvironmentData, setEnvironmentData } from "node:w
 
 const CHANNEL = "nornic-replication:bulk-writes";
 /** A report takes this much, in large writes of one thread within one second. */
-const STREAM_BYTES = 4 * 1024 * 1024;
+const STREAM_BYTES = 2 * 1024 * 1024;
 const WRITE_BYTES_MIN = 64 * 1024;
 
 /** Covers the threads that start later. */
