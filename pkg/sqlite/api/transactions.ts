@@ -28,7 +28,7 @@ export type TransactionFunctions = Readonly<
 /** The arguments of a transaction function, as the writer passes them. */
 export interface FunctionCall {
   readonly name: string;
-  readonly args: string;
+  readonly args: string | Uint8Array;
   /** See `OutcomeLog.expected`. */
   readonly expected: number | undefined;
   /** The call is not in the log yet, and no other node will run it. */

@@ -124,8 +124,9 @@ export function encodeExecution(execution: Execution, data: Uint8Array): Buffer 
   }
   // The same values take up to twice as much as JSON.
   const isLarge = jsonBytes + 2 * steps >= DEFLATE_BYTES_MIN;
-  const isDeflated =
-    plain.length > COMMAND_DATA_BYTES_MAX || (isLarge && isCompressible(plain.subarray(1)));
+  // The arguments of a call repeat the values of its steps, but too far away for deflate to find them.
+  const record = plain.subarray(1, plain.length - data.length);
+  const isDeflated = plain.length > COMMAND_DATA_BYTES_MAX || (isLarge && isCompressible(record));
   plain[0] = Number(isDeflated);
   if (!isDeflated) return plain;
   return Buffer.concat([plain.subarray(0, 1), deflateRawSync(plain.subarray(1), { level: 1 })]);

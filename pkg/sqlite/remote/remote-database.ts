@@ -25,7 +25,7 @@ import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../api/types
 import { fencedWrites, type TransactionBody } from "../node/sqlite-node.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import { OuterWrites } from "../session/outer-writes.js";
-import { checkParams, parse, stringify } from "../values.js";
+import { checkParams, pack, unpack } from "../values.js";
 import type { LocalQueries } from "./local-queries.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE, unwrap } from "./protocol.js";
@@ -155,5 +155,5 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
 
 /** Returns the value as the log would store it, or throws if it cannot be replicated. */
 function checkValue(value: unknown): unknown {
-  return parse(stringify(value));
+  return unpack(pack(value));
 }

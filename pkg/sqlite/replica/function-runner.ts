@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { isPromiseLike } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { isAccepted, UNKNOWN_OUTCOME } from "../../replication/outcomes/outcome-files.js";
@@ -7,7 +8,15 @@ import { type BlockingPort, receive, send } from "../blocking-port.js";
 import { fromRejection, invalid, type Rejection, SqliteError, toRejection } from "../errors.js";
 import { type PackedResult, type StatementResult, unpackResult } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { checkParams, parse, type SqlParams, stringify } from "../values.js";
+import {
+  checkParams,
+  type Packed,
+  pack,
+  parse,
+  type SqlParams,
+  stringify,
+  unpack,
+} from "../values.js";
 import type { Completion, ToWriter } from "../writer/messages.js";
 
 interface Attempt {
@@ -33,7 +42,7 @@ export class FunctionRunner {
   readonly #port: BlockingPort;
   readonly #call: FunctionCall;
   readonly #function: TransactionFunctions[string] | undefined;
-  readonly #statements: string[] = [];
+  readonly #statements: Packed[] = [];
   readonly #responses: Completion[] = [];
   readonly #awaitProgram: AwaitProgram | undefined;
   /** The call may have been acknowledged, but its outcome is not recorded. */
@@ -80,8 +89,10 @@ export class FunctionRunner {
   #invoke(attempt: Attempt): Completion {
     const run = this.#function;
     if (run === undefined) return this.#failure("is missing from this program");
+    // The checksums of a logged call cover its statements as JSON.
+    const encode = this.#call.isOnlyRun ? pack : stringify;
     const execute = <R>(sql: string, params?: SqlParams): StatementResult<R> =>
-      unpackResult(this.#execute(attempt, stringify([sql, checkParams(params)])));
+      unpackResult(this.#execute(attempt, encode([sql, checkParams(params)])));
     const tx: Transaction = {
       ...this.#call.context,
       execute,
@@ -89,7 +100,7 @@ export class FunctionRunner {
       reject,
     };
     try {
-      const result = run(tx, parse(this.#call.args) as never);
+      const result = run(tx, unpack(this.#call.args) as never);
       if (!isPromiseLike(result)) return stringify(result);
       result.then(undefined, () => {});
       throw invalid(`transaction function ${this.#call.name} must be synchronous`);
@@ -98,7 +109,7 @@ export class FunctionRunner {
     }
   }
 
-  #execute(attempt: Attempt, text: string): PackedResult {
+  #execute(attempt: Attempt, text: Packed): PackedResult {
     const at = attempt.statements;
     attempt.statements += 1;
     if (attempt.state === "running" && at === this.#statements.length) {
@@ -109,7 +120,8 @@ export class FunctionRunner {
       if (next === undefined) attempt.state = "waiting";
       else this.#responses.push(next.completion);
     }
-    if (attempt.state === "running" && this.#statements[at] !== text) attempt.state = "differs";
+    if (attempt.state === "running" && !isDeepStrictEqual(this.#statements[at], text))
+      attempt.state = "differs";
     if (attempt.state !== "running")
       throw invalid("this run of the transaction function has ended");
     const response = this.#responses[at] as Completion;

@@ -1,12 +1,13 @@
 import type { Logger } from "../../runtime/index.js";
 import type { FunctionCall } from "../api/transactions.js";
 import { type BlockingPort, receive, send } from "../blocking-port.js";
+import type { Packed } from "../values.js";
 import type { Completion, FromWriter, ToWriter } from "./messages.js";
 
 /** The writer's synchronous calls to the application's thread. */
 export interface WriterCallbacks {
   readonly logger: Logger;
-  callFunction(call: FunctionCall, execute: (statement: string) => Completion): Completion;
+  callFunction(call: FunctionCall, execute: (statement: Packed) => Completion): Completion;
   /** Runs `replace` while no other thread has the database open. */
   withoutReaders(replace: () => void): void;
   onModified(): void;

@@ -10,7 +10,7 @@ import type { ConnectionState, Execution } from "../format/execution.js";
 import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { classifyAtLevel8 } from "../migrations/level-8.js";
 import { classifyWrite } from "../sql/classify.js";
-import { narrow, parse, type SqlParams, stringify } from "../values.js";
+import { narrow, type Packed, type SqlParams, stringify, unpack } from "../values.js";
 import { addChunk, checkNoUpload } from "./adopt.js";
 import type { WriterCallbacks } from "./callbacks.js";
 import type { EntryContext } from "./entry-functions.js";
@@ -170,11 +170,11 @@ function callFunction(
   entry.effects = 1;
   // An error that the function cannot cancel by catching it.
   let abort: unknown;
-  const execute = (statement: string): Completion => {
+  const execute = (statement: Packed): Completion => {
     try {
       if (abort !== undefined) throw abort;
       metadata.trace = crc32(statement, metadata.trace);
-      const [sql, params] = parse(statement) as [string, SqlParams];
+      const [sql, params] = unpack(statement) as [string, SqlParams];
       const classified = classifyAtLevel8(sql);
       if (classified.kind !== "select") entry.effects = crc32(statement, entry.effects);
       return executor.atomically(() => stringify(executor.run(classified, params)));

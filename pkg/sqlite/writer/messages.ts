@@ -3,6 +3,7 @@
 import type { Logger } from "../../runtime/index.js";
 import type { FunctionCall } from "../api/transactions.js";
 import type { Rejection } from "../errors.js";
+import type { Packed } from "../values.js";
 
 /** An encoded result, or an error. */
 export type Completion = string | Rejection;
@@ -18,6 +19,6 @@ export type FromWriter =
   | { readonly kind: "log"; readonly record: Parameters<Logger["log"]> };
 
 export type ToWriter =
-  | { readonly kind: "statement"; readonly text: string }
+  | { readonly kind: "statement"; readonly text: Packed }
   | { readonly kind: "return"; readonly completion: Completion }
   | { readonly kind: "suspended" };

@@ -42,7 +42,7 @@ import {
 import { LOCAL_RULES } from "../format/local-rules.js";
 import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { parse, type SqlParams, stringify, unpack } from "../values.js";
+import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
 import type { Applier, HeldCommand } from "./applier.js";
 import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
@@ -411,10 +411,10 @@ export class Speculation {
     checkDeclared(metadata, name);
     // An error that the function cannot cancel by catching it.
     let abort: unknown;
-    const execute = (statement: string): Completion => {
+    const execute = (statement: Packed): Completion => {
       try {
         if (abort !== undefined) throw abort;
-        const [sql, params] = parse(statement) as [string, SqlParams];
+        const [sql, params] = unpack(statement) as [string, SqlParams];
         return stringify(narrowed(recording.run(sql, params, timeMs)));
       } catch (error) {
         const rejection = toRejection(error);
@@ -424,7 +424,7 @@ export class Speculation {
     };
     const { index, term } = entry;
     const context = { version: metadata.version, index, term, timestampMs, requestId };
-    const call = { name, args: stringify(args), context, expected: undefined, isOnlyRun: true };
+    const call = { name, args: pack(args), context, expected: undefined, isOnlyRun: true };
     const completion = callbacks.callFunction(call, execute);
     if (abort !== undefined) throw abort;
     if (typeof completion !== "string") {
