@@ -25,11 +25,12 @@ const UNQUOTED = [
 /** Saves parsing most files. */
 const MAY_MATCH = new RegExp(`${START}(?:${PROGRAM}[ "]|--[a-z$])|NORNICDB_|set \\$`);
 
-/** These texts are arguments of a child process, patterns, or a usage line. */
+/** These texts are arguments of a child process or of V8, patterns, or a usage line. */
 const NOT_PRINTED = [
   "cmd/nornicctl/doctor/recovery/execute.ts",
   "cmd/testing/cluster/command-line.ts",
   "cmd/testing/cluster/links.ts",
+  "pkg/runtime/node/thread-limits.ts",
   "pkg/sqlite/listener/reader-process/reader-process.ts",
 ];
 
