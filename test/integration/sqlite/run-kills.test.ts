@@ -65,12 +65,12 @@ async function survive(stores: Stores, kills: readonly (keyof typeof KILLS)[]): 
 
 describe("each store has what preceded a commit", requires("linux", "sqlite3", "strace"), () => {
   for (const { title, styles } of CASES) {
-    it(`in a cluster: ${title}`, repetition(styles !== STYLES), async () => {
+    it(`in a cluster: ${title}`, repetition(title !== "WAL"), async () => {
       const stores = await Stores.create("raft", styles);
       await survive(stores, repeated(["member"], ["member", "instance", "member", "member"]));
     });
 
-    it(`on one node: ${title}`, repetition(title !== "WAL, a second writer dies"), async () => {
+    it(`on one node: ${title}`, repetition(styles !== STYLES), async () => {
       await survive(await Stores.create("standalone", styles), ["member", "volume"]);
     });
   }
