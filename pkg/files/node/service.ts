@@ -311,6 +311,8 @@ export class FileService {
   #onTick(): void {
     const { calls } = this.#thread;
     const state = this.#state;
+    // No barrier would pass again, and a cut may have left it suspended.
+    if (this.#thread.failure) this.#instance?.fail(this.#thread.failure);
     if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
     calls.tell("suspend", []);
     // The next tick repeats a failed attempt.

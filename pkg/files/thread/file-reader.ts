@@ -84,11 +84,13 @@ export async function compareFile(
   const tailAt = (end: number): string =>
     hashOf(image.read(Math.max(chunkCount(end) - 1, 0), end).subarray(-TAIL_BYTES));
   const known = prior?.trail?.appender;
+  const content = { ...describe(at.file, image.stats), size };
+  const { size: formerSize = 0, mtimeMs } = prior?.content ?? {};
+  // A write that has not made it longer was no append.
+  const isAppended = size > formerSize || (size === formerSize && mtimeMs === content.mtimeMs);
   const hasGrown =
-    prior && known && known.link === appender?.link && size >= prior.content.size
-      ? tailAt(prior.content.size) === known.tail
-      : false;
-  const first = hasGrown && prior ? Math.floor(prior.content.size / FILE_CHUNK_BYTES) : 0;
+    known && known.link === appender?.link && isAppended && tailAt(formerSize) === known.tail;
+  const first = hasGrown ? Math.floor(formerSize / FILE_CHUNK_BYTES) : 0;
   const kept = hasGrown ? prior?.edits : undefined;
   const edits: Edits = {
     chunks: new Map([...(kept?.chunks ?? [])].filter(([number]) => number < first)),
@@ -124,7 +126,6 @@ export async function compareFile(
   const inode = image.stats.ino;
   const followed = cursor && !image.hasRestarted ? { inode, cursor } : undefined;
   const appended = appender && tail ? { inode, appender: { ...appender, tail } } : undefined;
-  const content = { ...describe(at.file, image.stats), size };
   return { content, edits, trail: hasPatches ? (followed ?? appended) : undefined };
 }
 

@@ -4,12 +4,7 @@ import { accessSync, constants, type Stats } from "node:fs";
 import path from "node:path";
 import { systemClock } from "../../runtime/node/time.js";
 import type { LoggedFile } from "../../sqlite/file/file-tables.js";
-import {
-  FILE_CHUNK_BYTES,
-  type FileContent,
-  isRegular,
-  nameOf,
-} from "../../sqlite/format/files.js";
+import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.js";
 import { unitOf } from "../core/cut.js";
 import type { Reading } from "../core/view.js";
 import { describe, FileImage } from "../disk/file-image.js";
@@ -134,7 +129,7 @@ export class PathReader {
     const { at, image, logged, hasPatches } = read;
     const { stats } = image;
     const { openBehindBytesMax, deferMs } = FILE_LIMITS;
-    const isLarge = stats.size > (loggedBytes > 0 ? FILE_CHUNK_BYTES : openBehindBytesMax);
+    const isLarge = stats.size > openBehindBytesMax;
     const open =
       (isLarge || !hasPatches) && this.#stager ? this.openFiles.find(at.file) : undefined;
     const appender = appenderOf(open, stats, loggedBytes);
@@ -188,14 +183,14 @@ function isOmitted({ file }: Place, stats: Stats, { readings, hasPatches }: Read
   return isApplied(file, stats) || (!hasPatches && isJournal(file));
 }
 
-/** A stream that does not append could still seek, so it is trusted only where reading it whole is slow. */
+/** Another descriptor could still change its earlier part, so it is trusted only where reading it whole is slow. */
 function appenderOf(
   open: OpenFile | undefined,
   { size }: Stats,
   loggedBytes: number,
 ): { readonly link: string; readonly appends: boolean } | undefined {
-  if (open === undefined) return undefined;
+  if (open === undefined || size <= FILE_LIMITS.openBehindBytesMax) return undefined;
   const { link, appends, isWriteOnly, position } = open;
-  const isAtEnd = size > FILE_LIMITS.openBehindBytesMax && position >= Math.max(loggedBytes, 1);
+  const isAtEnd = position >= Math.max(loggedBytes, 1);
   return appends || (isWriteOnly && isAtEnd) ? { link, appends } : undefined;
 }

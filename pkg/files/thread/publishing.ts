@@ -232,7 +232,7 @@ export class Publishing {
     const readMs = systemClock.wallMs();
     // After an entry in doubt, the record may lack the inode by which a rename is recognized.
     const awaitsAll = purposes.has("stop") || this.#isInDoubt;
-    const sweeps = purposes.size === 0 && this.#wantsSweep;
+    const sweeps = this.#wantsSweep;
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
       systemClock.monotonicMs() - (changes.pending.get(file) ?? systemClock.monotonicMs());

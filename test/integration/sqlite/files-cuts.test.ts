@@ -221,7 +221,8 @@ describe("only changed bytes travel", () => {
     await expectSame(new Disk(log), leader);
   });
 
-  it("of a log that grows, is truncated, and grows again", LINUX, async () => {
+  it("of a log that grows, is changed in place, is truncated, and grows again", LINUX, async () => {
+    limit({ openBehindBytesMax: MIB });
     const { log, leader, follower } = await pair({ "data/log": randomBytes(MIB + 200_000) });
     const descriptor = open(leader, "data/log", "a");
     log.sentBytes = 0;
@@ -230,6 +231,10 @@ describe("only changed bytes travel", () => {
       await leader.commit();
     }
     expect(log.sentBytes).toBe(20 * 105);
+    await expectSame(follower, leader);
+    fs.writeFileSync(leader.at("data/log"), "header", { flag: "r+" });
+    fs.utimesSync(leader.at("data/log"), 1_000, 1_000);
+    await leader.commit();
     await expectSame(follower, leader);
     fs.ftruncateSync(descriptor, 0);
     fs.writeSync(descriptor, randomBytes(2 * MIB));
