@@ -132,7 +132,9 @@ export class PathReader {
     const isLarge = stats.size > openBehindBytesMax;
     const open =
       (isLarge || !hasPatches) && this.#stager ? this.openFiles.find(at.file) : undefined;
-    const appender = appenderOf(open, stats, loggedBytes);
+    // HO-4: a staged file is logged whole, because the digest of a patch would read all of it again.
+    const isStaged = this.#stager?.isComplete(stats);
+    const appender = isStaged ? undefined : appenderOf(open, stats, loggedBytes);
     const behindBytes = stats.size - Math.max(loggedBytes, this.#stager?.bytesOf(stats) ?? 0);
     const isBehind = open && behindBytes > openBehindBytesMax && waitedMs !== undefined;
     if (isBehind && (open.isWriteOnly || !belongsToDatabase(at.file))) {
@@ -149,7 +151,10 @@ export class PathReader {
     if (loggedBytes > 0) this.#timeRead(read, systemClock.monotonicMs() - startMs);
     const hasChanged = stampOf(at.file, statOf(at.file)).text !== blank.stamp.text;
     const reading = { ...blank, isTorn: hasChanged && appender === undefined };
-    const whole = state.trail ? undefined : wholeOf(state.content, state.edits, logged, hasPatches);
+    const edits = isStaged
+      ? { ...state.edits, chunks: new Map([...staged.entries(), ...state.edits.chunks]) }
+      : state.edits;
+    const whole = state.trail ? undefined : wholeOf(state.content, edits, logged, hasPatches);
     if (whole === undefined) return { ...reading, ...state };
     return { ...reading, content: isDatabase ? { ...whole, kind: "database" } : whole };
   }

@@ -57,6 +57,11 @@ export class Stager {
     return this.#staged.size > 0;
   }
 
+  /** Whether `stage` has sent the file as it is now. */
+  isComplete(stats: Stats): boolean {
+    return this.#staged.get(keyOf(stats))?.version === versionOf(stats);
+  }
+
   /** How much of the file a cut need not send. */
   bytesOf(stats: Stats): number {
     const staged = this.#staged.get(keyOf(stats));
