@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { closeAllInOrder } from "../../base/index.js";
 import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { misplaced, STRING, strict } from "../../replication/options/rules.js";
+import { FUNCTION, misplaced, STRING, strict } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
@@ -19,7 +19,7 @@ import {
   warnOfUnused,
 } from "../../wiring/settings/config-sources.js";
 import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.js";
-import { RESOLVER_RULE, type ResolverOption } from "../wiring/resolver-option.js";
+import type { ResolverOption } from "../wiring/resolver-option.js";
 import { Graph } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions, ResolverOption {
@@ -60,7 +60,7 @@ export function openGraph(options?: Options): Promise<Graph>;
 export async function openGraph(...given: unknown[]): Promise<Graph> {
   const options = readArguments<OwnOptions>(given[0], given[1], {
     bolt: strict(STRING),
-    resolver: RESOLVER_RULE,
+    resolver: { ...strict(FUNCTION), resembles: /resolve/ },
     storage: misplaced("passed to openReplicator; openGraph takes dataDir and resolver"),
   });
   const { config, env, dataDir, settings = {}, logger } = options;

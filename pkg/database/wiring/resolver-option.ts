@@ -1,5 +1,3 @@
-import type { OptionRule } from "../../replication/options/checker.js";
-import { FUNCTION, strict } from "../../replication/options/rules.js";
 import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.js";
 
 export interface ResolverOption {
@@ -10,5 +8,3 @@ export interface ResolverOption {
    */
   readonly resolver?: Resolver | undefined;
 }
-
-export const RESOLVER_RULE: OptionRule = { ...strict(FUNCTION), resembles: /resolve/ };
