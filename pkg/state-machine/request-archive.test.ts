@@ -1,4 +1,5 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
+import { override } from "../../test/simulation/accidents/override.js";
 import { seededRandom } from "../../test/support/index.js";
 import { SEGMENT_IDS_MAX } from "./archive-segment.js";
 import { ARCHIVE_LIMITS, RequestArchive } from "./request-archive.js";
@@ -50,8 +51,9 @@ it("SM-35 keeps every id for 24 hours and at most 25, whenever it is saved or re
 });
 
 it("SM-35 forgets the oldest dated ids at their limit, and no others", () => {
-  const limits = { ...ARCHIVE_LIMITS, undatedIdsMax: 2, datedIdsMax: 10 };
-  const archive = new RequestArchive([], limits);
+  expect(ARCHIVE_LIMITS.undatedIdsMax).toBeGreaterThan(10_000_000);
+  onTestFinished(override(ARCHIVE_LIMITS, { undatedIdsMax: 2, datedIdsMax: 10 }));
+  const archive = new RequestArchive();
   archive.add("undated", 1, 0, false);
   for (let at = 0; at <= SEGMENT_IDS_MAX; at += 1) archive.add(`dated-${at}`, at + 2, 0, true);
   const ids = ["undated", "dated-0", `dated-${SEGMENT_IDS_MAX}`];
@@ -59,7 +61,6 @@ it("SM-35 forgets the oldest dated ids at their limit, and no others", () => {
   expect(archive.isFull(0)).toBe(false);
   archive.add("second", 70_000, 0, false);
   expect([24 * HOUR_MS, 24 * HOUR_MS + 1].map((ms) => archive.isFull(ms))).toEqual([true, false]);
-  expect(ARCHIVE_LIMITS.undatedIdsMax).toBeGreaterThan(10_000_000);
 });
 
 it("refuses a corrupt chunk, and one whose predecessor is missing", () => {

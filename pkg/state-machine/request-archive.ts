@@ -35,7 +35,6 @@ export interface ChunkTable {
 export class RequestArchive {
   /** Whether `save` has anything to write. */
   isChanged = false;
-  readonly #limits: typeof ARCHIVE_LIMITS;
   #segments: ArchiveSegment[];
   #savedSegments: readonly number[] = [];
   #lastAdded: ArchiveSegment | undefined;
@@ -46,11 +45,10 @@ export class RequestArchive {
    * @param chunks - from `toChunks`, or those of a `ChunkTable` in the order of their keys
    * @throws StateMachineError `STORAGE_DAMAGED`
    */
-  constructor(chunks: Iterable<Uint8Array> = [], limits = ARCHIVE_LIMITS) {
+  constructor(chunks: Iterable<Uint8Array> = []) {
     const segments = ArchiveSegment.fromChunks(chunks);
     if (segments === undefined)
       throw new StateMachineError("STORAGE_DAMAGED", "the archive of request ids is corrupt");
-    this.#limits = limits;
     this.#segments = segments;
     this.onSaved();
   }
@@ -68,13 +66,13 @@ export class RequestArchive {
   expiryOf(requestId: string): number | undefined {
     const digest = this.#digestOf(requestId);
     const segment = this.#segments.findLast((one) => one.has(digest));
-    return segment && segment.lastMs + this.#limits.retentionMs;
+    return segment && segment.lastMs + ARCHIVE_LIMITS.retentionMs;
   }
 
   /** Whether it has no space for another id that does not tell its age. */
   isFull(nowMs: number): boolean {
     const undated = this.#segments.filter((one) => !one.isDated && this.#isLive(one, nowMs));
-    return countOf(undated) >= this.#limits.undatedIdsMax;
+    return countOf(undated) >= ARCHIVE_LIMITS.undatedIdsMax;
   }
 
   add(requestId: string, index: number, nowMs: number, isDated: boolean): void {
@@ -126,14 +124,14 @@ export class RequestArchive {
   }
 
   #isLive({ lastMs }: ArchiveSegment, nowMs: number): boolean {
-    return nowMs <= lastMs + this.#limits.retentionMs;
+    return nowMs <= lastMs + ARCHIVE_LIMITS.retentionMs;
   }
 
   #prune(nowMs: number): void {
     const live = this.#segments.filter((segment) => this.#isLive(segment, nowMs));
     let dated = countOf(live.filter(({ isDated }) => isDated));
     this.#segments = live.filter(({ isDated, count }) => {
-      if (!isDated || dated <= this.#limits.datedIdsMax) return true;
+      if (!isDated || dated <= ARCHIVE_LIMITS.datedIdsMax) return true;
       dated -= count;
       return false;
     });

@@ -2,20 +2,23 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { openSqliteStorage } from "../../../pkg/api/storage.js";
 import { refusingArchived } from "../../../pkg/database/service/index.js";
 import { decodeEnvelope } from "../../../pkg/replication/command-envelope.js";
 import { PayloadPacker } from "../../../pkg/replication/payload.js";
 import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
+import { ENTRY_LIMITS } from "../../../pkg/sqlite/limits.js";
+import { stringify } from "../../../pkg/sqlite/values.js";
 import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
 import { defineStateMachine, reject } from "../../../pkg/state-machine/definition.js";
 import { InitialState } from "../../../pkg/state-machine/initial-state.js";
 import { JSON_COMMAND, MachineState } from "../../../pkg/state-machine/machine-state.js";
-import { RequestArchive } from "../../../pkg/state-machine/request-archive.js";
+import { ARCHIVE_LIMITS } from "../../../pkg/state-machine/request-archive.js";
 import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
 import { decodeCommand, encodeCommand } from "../../../pkg/transport/codec/command.js";
 import { Entries, type PlainCommand } from "../../contract/entries.js";
+import { override } from "../../simulation/accidents/override.js";
 import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
 import { expectFixture } from "./fixture.js";
 import { openStateLog, readStored } from "./state-log.js";
@@ -178,11 +181,13 @@ describe.each([
   });
 
   it("SM-35 a full archive refuses only new ids that do not tell their age", async () => {
-    const { write, unlock } = await feed(await open());
+    onTestFinished(override(ARCHIVE_LIMITS, { undatedIdsMax: 2 }));
+    const subject = await open();
+    const { write, unlock } = await feed(subject);
+    expect(await write("refused", "r")).toBe("refused");
     await unlock();
-    await write("known", "a");
-    const isFull = vi.spyOn(RequestArchive.prototype, "isFull").mockReturnValue(true);
-    onTestFinished(() => isFull.mockRestore());
+    expect([await write("known", "a"), await write("last", "l")]).toEqual(["applied", "applied"]);
+    await subject.reload();
     expect(await write("new", "b")).toBe("OVERLOADED");
     expect(await write(uuidAt(DAY_MS), "c")).toBe("OVERLOADED");
     expect(await write("known", "d")).toBe("replayed");
@@ -190,8 +195,9 @@ describe.each([
     expect(await write("hash of a UUIDv7", `f@${START_MS}`)).toBe("applied");
     expect(await write("hash of a baton", "g@0")).toBe("applied");
     expect(await write(uuidAt(1))).toBe("applied");
-    isFull.mockRestore();
-    expect([await write("new", "b"), await write("new", "h")]).toEqual(["OVERLOADED", "applied"]);
+    expect(await write("new", "h", DAY_MS)).toBe("OVERLOADED");
+    expect(await write("new", "b", DAY_MS + 1)).toBe("OVERLOADED");
+    expect(await write("new", "i", DAY_MS + 1)).toBe("applied");
   });
 });
 
@@ -205,6 +211,42 @@ it("SM-35 a transaction learns before it runs that its id is archived", async ()
     refusingArchived((id) => machine.findRequest(id), { wallMs: () => START_MS + ms })("r");
   await expect(findAfter(DAY_MS)).rejects.toMatchObject({ code: "COMMIT_UNKNOWN" });
   expect(await findAfter(DAY_MS + 1)).toBeUndefined();
+});
+
+it("SM-35 a transaction of openSqlite commits under no archived id, and no new one at the limit", () => {
+  onTestFinished(override(ARCHIVE_LIMITS, { undatedIdsMax: 2 }));
+  const leader = new Replica();
+  onTestFinished(() => leader.destroy());
+  const log = new Entries();
+  const ids = (RequestID: string, Attempt: string, ageMs = 0) => {
+    return { RequestID, Attempt, Timestamp: new Date(START_MS - ageMs).toISOString() };
+  };
+  const insert = "INSERT INTO t VALUES (1)";
+  leader.apply([log.level(14)]);
+  leader.apply([
+    log.plain(command(["migrate", 1, "CREATE TABLE t (v)"])),
+    log.plain(sqlCommand(insert), ids("expiring", "a", DAY_MS - 1_000)),
+    log.plain(sqlCommand(insert), ids("archived", "b")),
+  ]);
+  leader.apply(Array.from({ length: ENTRY_LIMITS.requestsMax + 1 }, () => log.other("noop")));
+  const transact = (requestId: string) => {
+    const state = { lastInsertRowid: "0", changes: 0, toggled: [] };
+    const { isDuplicate } = leader.writer.speculate((one) =>
+      one.begin({ kind: "begin", id: "t", state, waitMs: 0, timeoutMs: 0, requestId }),
+    );
+    const statement = { kind: "statement", id: "t", sql: insert, params: stringify([]) } as const;
+    if (!isDuplicate) leader.writer.speculate((one) => one.statement(statement));
+    const commit = log.plain(command(["commit", 0]), ids(requestId, `retry of ${requestId}`));
+    const logged = leader.writer.speculate((one) => one.execute([commit], "t"));
+    leader.writer.discard();
+    return { isDuplicate, ...leader.apply(logged)[0] };
+  };
+  expect(transact("archived")).toMatchObject({ isDuplicate: true, code: "COMMIT_UNKNOWN" });
+  // Its statements run, because an empty commit would succeed once the id has expired.
+  expect(transact("expiring")).toMatchObject({ isDuplicate: false, code: "COMMIT_UNKNOWN" });
+  expect(transact("new")).toMatchObject({ isDuplicate: false, code: "OVERLOADED" });
+  expect(transact(uuidAt(0))).toMatchObject({ isDuplicate: false, ok: true });
+  expect(readStored(leader.file, { rows: "SELECT count(*) FROM t" })).toEqual({ "rows 1": "3" });
 });
 
 it("a leader of openSqlite executes a second attempt after the outcome of the first", () => {
