@@ -1,6 +1,7 @@
 /** A node of the benchmark `exceptions`. The one that gets a `Load` as its argument generates it. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Position } from "../../../pkg/base/index.js";
 
 export interface Load {
   readonly records: number;
@@ -46,8 +47,18 @@ const node = await library.openStateMachine(definition, { env: process.env, logg
 
 /** A rebuild must read a snapshot, as in production. Replaying `fill` would be much faster. */
 async function saveWhenLoaded(): Promise<void> {
-  for await (const event of node.watch())
-    if (event.kind === "command" && event.op === "loaded") break;
+  for (let after: Position | undefined; ; ) {
+    try {
+      for await (const event of node.watch({ after })) {
+        after = event;
+        if (event.kind === "command" && event.op === "loaded") break;
+      }
+      break;
+    } catch (error) {
+      // The stream ends while the other members start, or while a large fill delays reads.
+      if ((error as { code?: string }).code !== "LAGGING") throw error;
+    }
+  }
   await node.replicator.compact({ timeoutMs: 60_000 });
 }
 
