@@ -41,6 +41,7 @@ const REGION_RULES: OptionRules<region.RegionStorageOptions> = {
   ...GRAPH_RULES,
   resolver: { ...ANY, resembles: /resolve/ },
   rules: INTERNAL,
+  isOffline: INTERNAL,
 };
 
 function checked<Open extends (options: never) => Promise<unknown>>(

@@ -64,6 +64,8 @@ export interface RegionStorageOptions extends Omit<SqliteStorageOptions, "thread
    * @internal
    */
   readonly rules?: RegionRules | undefined;
+  /** @internal For a tool that copies or checks the store, and therefore needs no resolver. */
+  readonly isOffline?: boolean | undefined;
 }
 
 /**
@@ -103,7 +105,7 @@ function openLocked(options: RegionStorageOptions, lock: FileLock): Awaitable<Re
     ...deps,
     ...settings,
     clock,
-    model: regionModel(regional),
+    model: regionModel(regional, options.isOffline),
     newReader: (connection) => new RegionFileReader(connection, rememberedRequestsMax, regional),
   });
 }

@@ -19,7 +19,7 @@ type OpenStorage = (path: string, clusterId: string) => Promise<SqliteStorage>;
 
 export const OPEN_STORAGE: Readonly<Record<Model, OpenStorage>> = {
   graph: (path, clusterId) => openSqliteStorage({ path, threads: "single", clusterId }),
-  region: (path, clusterId) => openRegionStorage({ path, threads: "single", clusterId }),
+  region: (path, clusterId) => openRegionStorage({ path, clusterId, isOffline: true }),
 };
 
 /** The data that a restore puts into a node: a snapshot file, or a point of a continuous backup. */

@@ -4,7 +4,10 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { ApplyContext } from "../../../pkg/api/index.js";
+import { loopbackAddresses } from "../../../cmd/testing/launcher/index.js";
+import { type ApplyContext, openGraph } from "../../../pkg/api/index.js";
+import { encodeOperations } from "../../../pkg/storage/index.js";
+import { STORAGE_LIMITS } from "../../../pkg/storage/limits.js";
 import { testDirectory } from "../../harness/access.js";
 import type { Environment } from "../../harness/embedded-cluster.js";
 import {
@@ -13,10 +16,12 @@ import {
   openReplicator,
   openStateMachine,
 } from "../../harness/library.js";
+import { override } from "../../simulation/accidents/override.js";
 import { CounterMachine, increment } from "../../support/counter-machine.js";
 import { run } from "../../support/nornicctl.js";
 
 const WAIT = { timeout: 30_000, interval: 20 };
+const PATIENT = { timeoutMs: 30_000 };
 const SINGLE = { NORNICDB_CLUSTER_THREADS: "single" };
 
 /** Records the context too, so that equal states prove a replay with the original entries. */
@@ -152,6 +157,69 @@ it("restores the chunks of replicator.snapshot(), and the snapshot of a stopped 
       "pending",
     );
   }
+});
+
+it.each(["its log", "its snapshot"])(
+  "SM-35 a backup restores the archived request ids of %s",
+  async (source) => {
+    // The limit applies to the sources, which `openGraph` and `ctl` run here.
+    const window = 3;
+    onTestFinished(
+      override<{ rememberedRequestsMax: number }>(STORAGE_LIMITS, {
+        rememberedRequestsMax: window,
+      }),
+    );
+    const payment = encodeOperations([{ op: "increment_node", id: "a", property: "n", by: 1 }]);
+    const [env, backup] = [newNode(), newBackup()];
+    const first = await openGraph({ env: { ...env, ...(source === "its log" && backup) } });
+    onTestFinished(() => first.close());
+    await first.replicator.apply(encodeOperations([{ op: "put_node", id: "a" }]));
+    await first.replicator.apply(payment, { requestId: "payment" });
+    for (let count = 0; count <= window; count += 1) await first.replicator.apply(payment);
+    await first.close();
+    const archiving = await openGraph({ env: { ...env, ...backup } });
+    onTestFinished(() => archiving.close());
+    await expect
+      .poll(async () => (await archiving.replicator.health()).backup?.state, WAIT)
+      .toBe("archiving");
+    await archiving.close();
+
+    const restored = newNode();
+    await ctl({ ...restored, ...backup }, "restore");
+    const graph = await openGraph({ env: restored });
+    onTestFinished(() => graph.close());
+    const pay = (requestId: string) => graph.replicator.apply(payment, { requestId });
+    await expect(pay("payment")).rejects.toMatchObject({
+      code: "COMMIT_UNKNOWN",
+      message: expect.stringContaining("an earlier write under its request id was"),
+    });
+    expect(await pay("another")).toMatchObject({ replayed: false });
+  },
+);
+
+it("saves, checks and restores a stopped region that has a custom resolver", async () => {
+  const addresses = await loopbackAddresses(["eu", "us"]);
+  const region = () =>
+    newNode({
+      NORNICDB_CLUSTER_MODE: "multi_region",
+      NORNICDB_CLUSTER_NODE_ID: "eu1",
+      NORNICDB_CLUSTER_REGION_ID: "eu",
+      NORNICDB_CLUSTER_BIND_ADDR: addresses.get("eu")!,
+      NORNICDB_CLUSTER_REMOTE_REGIONS: `us:${addresses.get("us")}`,
+      NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "true",
+      NORNICDB_CLUSTER_SECRET: "s".repeat(32),
+    });
+  const env = region();
+  const graph = await openGraph({ env, resolver: ({ versions }) => versions[0]!.value });
+  onTestFinished(() => graph.close());
+  await graph.replicator.apply(encodeOperations([{ op: "put_node", id: "a" }]), PATIENT);
+  await graph.close();
+  const file = path.join(testDirectory(), "saved");
+  await ctl(env, "snapshot", "save", file, "--offline");
+  const restored = region();
+  await ctl(restored, "snapshot", "restore", file);
+  for (const stopped of [env, restored]) await ctl(stopped, "damage", "list");
+  await expect(openGraph({ env: restored })).rejects.toThrow("uses a custom conflict resolver");
 });
 
 it("repeats a restore that failed, and refuses a corrupt one or another state", async () => {

@@ -10,8 +10,14 @@ import { regionFile } from "./region-file.js";
 import { WriterRegionLog } from "./region-log.js";
 import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
 
-/** A file that holds a graph without region data is upgraded in place. */
-export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules> {
+/**
+ * A file that holds a graph without region data is upgraded in place.
+ * @param isOffline - a missing resolver fails only what merges values, and not the opening
+ */
+export function regionModel(
+  options: RegionalOptions,
+  isOffline = false,
+): SqliteModel<RegionalRules> {
   return {
     name: "region",
     layout: graphModel.layout,
@@ -22,7 +28,7 @@ export function regionModel(options: RegionalOptions): SqliteModel<RegionalRules
       const store = new SqliteRegionStore(connection);
       store.selfRepairs = true;
       const rules = new RegionalRules(store, options, regionFile(connection, store));
-      if (rules.region !== undefined) strategyOf(rules.region.settings, options.resolver);
+      if (rules.region && !isOffline) strategyOf(rules.region.settings, options.resolver);
       return {
         rules,
         regions: new WriterRegionLog(connection, rules, options.resolver !== undefined),
