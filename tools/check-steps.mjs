@@ -115,6 +115,7 @@ export function releaseSteps(root, isFull, isScheduled = false) {
     simulated("sites", "accidents -- --sites"),
     simulated("slowness", "slowness --"),
     simulated("callers", "slowness -- --callers"),
+    simulated("attempts", "slowness -- --attempts"),
     {
       name: "schedules",
       command: `run schedules -- --count ${sized(1, 25)}`,

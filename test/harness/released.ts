@@ -1,9 +1,11 @@
 import { execFile, execFileSync } from "node:child_process";
+import { hash } from "node:crypto";
 import {
   existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -44,13 +46,51 @@ export async function importReleased<Module>(entry: "index" | "sqlite"): Promise
   return import(new URL(`../../lib/${entry}.js`, pathToFileURL(await buildReleased())).href);
 }
 
+/**
+ * Imports a module of this checkout whose own imports are resolved in the sources of the previous
+ * release, for internals that its bundles do not export. Callers declare `requires("history")`.
+ * @param file - relative to the checkout
+ */
+export async function importFromReleased<Module>(file: string): Promise<Module> {
+  const contents = readFileSync(path.join(ROOT, file), "utf8");
+  const name = `${PREVIOUS_RELEASE}-${hash("sha256", contents, "hex").slice(0, 12)}`;
+  const bundled = path.join(ROOT, "dist/released", `${name}.mjs`);
+  if (!existsSync(bundled)) {
+    mkdirSync(path.dirname(bundled), { recursive: true });
+    const staging = mkdtempSync(`${bundled}-`);
+    try {
+      extract(ROOT, staging);
+      const outfile = path.join(staging, "bundled.mjs");
+      const resolveDir = path.join(staging, path.dirname(file));
+      const { build } = await import("esbuild");
+      await build({
+        absWorkingDir: staging,
+        stdin: { contents, resolveDir, loader: "ts" },
+        outfile,
+        bundle: true,
+        packages: "external",
+        format: "esm",
+        platform: "node",
+      });
+      renameSync(outfile, bundled);
+    } finally {
+      rmSync(staging, { recursive: true, force: true });
+    }
+  }
+  return import(pathToFileURL(bundled).href);
+}
+
+function extract(root: string, folder: string): void {
+  const input = execFileSync("git", ["-C", root, "archive", PREVIOUS_RELEASE], {
+    maxBuffer: 2 ** 28,
+  });
+  execFileSync("tar", ["-x", "-C", folder], { input });
+}
+
 async function buildInto(folder: string, root: string): Promise<void> {
   const staging = mkdtempSync(`${folder}-`);
   try {
-    const input = execFileSync("git", ["-C", root, "archive", PREVIOUS_RELEASE], {
-      maxBuffer: 2 ** 28,
-    });
-    execFileSync("tar", ["-x", "-C", staging], { input });
+    extract(root, staging);
     symlinkSync(path.join(root, "node_modules"), path.join(staging, "node_modules"));
     await bundle(staging);
     // Linters and test runners must not find a second set of sources and configuration files.

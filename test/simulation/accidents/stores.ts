@@ -137,10 +137,11 @@ export async function openRegionStore(
   files: Files,
   clusterId: string,
   clock: NodeTime,
+  open = openRegionStorage,
 ): Promise<Store> {
   const folder = mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "accidents-"));
   for (const [name, bytes] of files) writeFileSync(join(folder, name), bytes);
-  const storage = await openRegionStorage({
+  const storage = await open({
     path: join(folder, FILE),
     clusterId,
     clock,

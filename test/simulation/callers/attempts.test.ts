@@ -3,10 +3,12 @@ import type { ReplicationError } from "../../../pkg/replication/index.js";
 import { MODES } from "../../../pkg/replication/replicator.js";
 import { Deduplicator } from "../../../pkg/state-machine/deduplicate.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
+import { requires } from "../../harness/prerequisites.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { startRaft, startStandalone } from "../failover/deployments.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import { runSeed } from "./run.js";
+import { importPrevious } from "./upgrade.js";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const BUYERS = 50;
@@ -14,6 +16,27 @@ const BUYERS = 50;
 it.each(MODES)("CL-8 %s: duplicated and delayed attempts apply a request once", async (mode) => {
   for (let seed = FIRST; seed < FIRST + runsOf(8); seed += 1)
     expect((await runSeed(mode, seed, { retries: true })).violations, `seed ${seed}`).toEqual([]);
+});
+
+it.for(MODES)(
+  "CL-8 %s: requests span an upgrade from the previous release",
+  requires("history"),
+  async (mode) => {
+    const options = { retries: true, previous: await importPrevious() };
+    for (let seed = FIRST; seed < FIRST + runsOf(8); seed += 1)
+      expect((await runSeed(mode, seed, options)).violations, `seed ${seed}`).toEqual([]);
+  },
+);
+
+it("the upgrade exposes attempts that ignore the rounds", requires("history"), async () => {
+  const spy = vi.spyOn(Deduplicator.prototype, "findApplied");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation((key) => ({ key, first: undefined }));
+  const { violations } = await runSeed("raft", 1, {
+    retries: true,
+    previous: await importPrevious(),
+  });
+  expect(JSON.stringify(violations)).toContain("has applied its request again");
 });
 
 it("the retries expose a refusal that is not stored", async () => {

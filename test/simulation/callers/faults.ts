@@ -1,10 +1,10 @@
 import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { type Deployment, Member } from "../slowness/deployment.js";
+import { type Deployment, type Host, Member } from "../slowness/deployment.js";
 import { survives } from "../slowness/layout.js";
 
 export interface Target {
   readonly deployment: Deployment;
-  readonly host: Deployment["hosts"][number];
+  readonly host: Host;
   /** The names of all other hosts. */
   readonly peers: readonly string[];
   /** Waits, and makes the callers busy at both ends of the wait. */
@@ -34,11 +34,19 @@ export const MACHINE_FAULTS: Faults = {
 
 export const ROLLING_RESTART = "rolling restart";
 
-/** Restarts each host that its group can spare, as soon as the previous one is ready. */
-async function restartInTurn({ deployment, hold }: Target): Promise<void> {
-  const { layout, random, hosts, trace } = deployment;
+const isSpare = ({ layout }: Deployment, { name }: Host): boolean =>
+  layout.groups.every((group) => survives(layout, group, name));
+
+/** Restarts each host as soon as the previous one is ready. */
+export async function restartInTurn(
+  { deployment, hold }: Pick<Target, "deployment" | "hold">,
+  hosts: readonly Host[],
+  whileStopped?: (host: Host) => Promise<void>,
+): Promise<void> {
+  const { random, time, trace } = deployment;
   for (const host of random.shuffle([...hosts])) {
-    if (!layout.groups.every((group) => survives(layout, group, host.name))) continue;
+    if (!isSpare(deployment, host))
+      deployment.downtimeFromMs = Math.min(deployment.downtimeFromMs, time.monotonicMs());
     trace?.(`RESTART ${host.name}`);
     if (host instanceof Member) {
       host.isRestarting = true;
@@ -46,6 +54,7 @@ async function restartInTurn({ deployment, hold }: Target): Promise<void> {
     }
     host.crash("kill");
     await hold(random.pick([200, 1_500]));
+    await whileStopped?.(host);
     await host.start();
     if (host instanceof Member) {
       if (!(await deployment.waitFor(10_000, () => host.isReady())))
@@ -69,7 +78,11 @@ async function silence(
 }
 
 export const CLUSTER_FAULTS: Faults = {
-  [ROLLING_RESTART]: restartInTurn,
+  [ROLLING_RESTART]: (target) =>
+    restartInTurn(
+      target,
+      target.deployment.hosts.filter((host) => isSpare(target.deployment, host)),
+    ),
   resets: async ({ deployment: { network, random }, host, peers, hold }) => {
     const heal = network.reject(host.name, peers);
     await hold(random.pick([0, 100, 100, 600]));

@@ -16,7 +16,9 @@ const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMI
 
 export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
   for (const call of caller.calls) {
-    if (deployment.faults[0]?.title === ROLLING_RESTART) checkPlannedStop(deployment, call);
+    const endMs = call.startMs + Math.max(call.write?.elapsedMs ?? 0, call.read?.elapsedMs ?? 0);
+    if (deployment.faults[0]?.title === ROLLING_RESTART && endMs < deployment.downtimeFromMs)
+      checkPlannedStop(deployment, call);
     else checkErrors(deployment, call);
     if (call.timeoutMs === undefined) checkReadAvailability(deployment, caller, call);
     else checkDeadline(deployment, call, call.timeoutMs);
@@ -39,9 +41,14 @@ function checkPlannedStop(deployment: Deployment, { id, write, read, timeoutMs }
 }
 
 /** A fault causes only the errors of an outage, and a read never has an unknown outcome. */
-function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
-  for (const error of [write?.error, read?.error])
-    if (error && !OUTAGE_ERRORS.test(error.code)) deployment.violate("error", `${id}: ${error}`);
+function checkErrors(deployment: Deployment, { id, write, read, isOnPreviousRelease }: Call): void {
+  for (const outcome of [write, read]) {
+    if (outcome?.error === undefined || OUTAGE_ERRORS.test(outcome.error.code)) continue;
+    if (outcome.error.code === "SHUTTING_DOWN" && outcome.isOnStoppingNode) continue;
+    // In 0.9.0, a write can time out while it waits behind the retry of a refused request.
+    if (outcome.error.code === "OVERLOADED" && isOnPreviousRelease) continue;
+    deployment.violate("error", `${id}: ${outcome.error}`);
+  }
   if (read?.error?.outcome === "unknown") deployment.violate("error", `${id}: ${read.error}`);
 }
 

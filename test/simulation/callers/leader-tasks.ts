@@ -1,5 +1,4 @@
 import { silentLogger } from "../../../pkg/runtime/index.js";
-import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
 import type { Deployment, Member } from "../slowness/deployment.js";
 
 /** Runs a leader task in every process, and checks that no two of one group overlap. */
@@ -17,9 +16,9 @@ export class TaskChecker {
   }
 
   /** Call after each start of the member's process. */
-  add({ name, group, replicator, system }: Member): void {
+  add({ name, group, release, replicator, system }: Member): void {
     const { trace } = this.#deployment;
-    new LeaderTasks(replicator, { timers: system!.timers, logger: silentLogger }).add(
+    new release.LeaderTasks(replicator, { timers: system!.timers, logger: silentLogger }).add(
       ({ signal }) => {
         trace?.(`TASK of ${name} starts`);
         signal.addEventListener("abort", () => trace?.(`TASK of ${name} is aborted`));

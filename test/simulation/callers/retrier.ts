@@ -1,9 +1,15 @@
+import type { Position } from "../../../pkg/base/index.js";
 import { Attempts } from "../../../pkg/replication/client/attempts.js";
-import { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
+import type { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
 import type { Command, ReplicationError } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { override } from "../accidents/override.js";
-import type { Deployment, Member } from "../slowness/deployment.js";
+import { CURRENT, type Deployment, type Member } from "../slowness/deployment.js";
+
+/** Paused requests resume over this time, so that some meet the raise of the format level. */
+const RESUME_MS = 200;
+
+type Entry = Pick<Parameters<WriteBatcher["add"]>[1], "requestId" | "attempt" | "timestamp">;
 
 interface Attempt {
   /** The graph node that only this attempt creates. */
@@ -18,39 +24,45 @@ interface Attempt {
  * its entry is sent again later, as a delayed message would be.
  */
 export class Retrier {
-  /** Undoes the interception of attempt ids. */
+  /** While this is set, some requests wait for it between two of their attempts. */
+  pause: Promise<void> | undefined;
+  /** Undoes the interception of entries. */
   readonly restore: () => void;
   readonly #deployment: Deployment;
   readonly #requests: { readonly members: readonly Member[]; readonly attempts: Attempt[] }[] = [];
-  /** By the data of a command, so that sending it again duplicates its entry. */
-  readonly #attemptIds = new Map<Uint8Array, string | undefined>();
+  /** The last entry of each command, by its data. */
+  readonly #sent = new Map<Uint8Array, Entry>();
+  /** The data of commands that are sent as another one's entry. */
+  readonly #duplicates = new Map<Uint8Array, Entry>();
 
   constructor(deployment: Deployment) {
     this.#deployment = deployment;
-    const ids = this.#attemptIds;
-    const { add } = WriteBatcher.prototype;
-    const restoreAdd = override(WriteBatcher.prototype, {
-      add(this: WriteBatcher, call, write) {
-        const attempt = ids.get(write.data) ?? write.attempt;
-        if (attempt !== undefined) ids.set(write.data, attempt);
-        add.call(this, call, { ...write, attempt });
-      },
+    const [sent, duplicates] = [this.#sent, this.#duplicates];
+    const releases = [...new Set([CURRENT, ...deployment.releases.values()])];
+    const restorers = releases.map(({ WriteBatcher: { prototype } }) => {
+      const { add } = prototype;
+      return override(prototype, {
+        add(this: WriteBatcher, call, write) {
+          const { data, requestId, attempt, timestamp } = write;
+          const original = duplicates.get(data);
+          sent.set(data, { requestId, attempt, timestamp });
+          add.call(this, call, original ? { ...write, ...original } : write);
+        },
+      });
     });
     // Some calls use rounds, as those of a node that has yet to learn of format level 14.
     const { submit } = Attempts.prototype;
     const restoreSubmit = override(Attempts.prototype, {
       submit(this: Attempts, command, ...rest) {
         const { level } = this;
-        if (command.requestId && !ids.has(command.data) && deployment.random.chance(1, 4))
-          this.level = 0;
+        if (command.requestId && deployment.random.chance(1, 4)) this.level = 0;
         const receipt = submit.call(this, command, ...rest);
         this.level = level;
         return receipt;
       },
     });
     this.restore = () => {
-      restoreAdd();
-      restoreSubmit();
+      for (const restore of [...restorers, restoreSubmit]) restore();
     };
   }
 
@@ -63,7 +75,9 @@ export class Retrier {
     const attempts: Attempt[] = [];
     this.#requests.push({ members, attempts });
     const opensAt = random.between(1, 3);
+    const pausesAt = this.pause && random.between(1, 8);
     for (let count = 0; count < 4; count += 1) {
+      if (count === pausesAt) await this.#resume();
       if (count === opensAt)
         await this.#send(members, encodeOperations([{ op: "put_node", id: gate }]));
       const id = `${requestId}-${count}`;
@@ -78,10 +92,20 @@ export class Retrier {
     }
   }
 
-  async #duplicate(members: readonly Member[], command: Command): Promise<void> {
-    const deployment = this.#deployment;
-    await deployment.sleep(deployment.random.pick([1, 10, 40, 300]));
-    if (this.#attemptIds.has(command.data)) await this.#send(members, command);
+  async #resume(): Promise<void> {
+    await this.pause;
+    await this.#deployment.sleep(this.#deployment.random.between(0, RESUME_MS));
+  }
+
+  async #duplicate(members: readonly Member[], { type, data }: Command): Promise<void> {
+    const { random } = this.#deployment;
+    await this.#deployment.sleep(random.pick([1, 10, 40, 300]));
+    if (this.pause && random.chance(1, 6)) await this.#resume();
+    const entry = this.#sent.get(data);
+    if (entry === undefined) return;
+    const copy = Buffer.from(data);
+    this.#duplicates.set(copy, entry);
+    await this.#send(members, { type, data: copy });
   }
 
   async #send(members: readonly Member[], command: Command): Promise<string> {
@@ -99,9 +123,16 @@ export class Retrier {
     const deployment = this.#deployment;
     const mayLoseWrites = deployment.layout.syncMode === "async";
     const violate = (detail: string): void => deployment.violate("linearizability", detail);
-    for (const { members, attempts } of this.#requests) {
-      const { replicator, storage } = members[0] as Member;
-      const position = await replicator.read("QUORUM");
+    // An attempt that ends after the read barrier counts as unknown.
+    const requests = this.#requests.map(({ members, attempts }) => ({
+      member: members[0] as Member,
+      attempts: attempts.map((attempt) => ({ ...attempt })),
+    }));
+    const positions = new Map<Member, Position>();
+    for (const { member, attempts } of requests) {
+      const { replicator, storage } = member;
+      const position = positions.get(member) ?? (await replicator.read("QUORUM"));
+      positions.set(member, position);
       let count = 0;
       for (const { id, outcome = "" } of attempts) {
         const isApplied = (await storage.getNode(id, position)) !== undefined;

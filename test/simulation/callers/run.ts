@@ -1,6 +1,7 @@
+import { deferred } from "../../../pkg/base/index.js";
 import type { Mode } from "../../../pkg/replication/index.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { Deployment, type Member } from "../slowness/deployment.js";
+import { Deployment, type Member, type Release } from "../slowness/deployment.js";
 import { chooseLayout, type Layout } from "../slowness/layout.js";
 import { type RunOptions, simulate } from "../slowness/run.js";
 import { Caller } from "./caller.js";
@@ -8,6 +9,7 @@ import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
 import { checkCaller } from "./invariants.js";
 import { TaskChecker } from "./leader-tasks.js";
 import { Retrier } from "./retrier.js";
+import { administer, finishUpgrade, mixReleases, upgradeInTurn } from "./upgrade.js";
 
 /** Calls are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;
@@ -53,19 +55,56 @@ class Run {
     }
     await this.#recover();
     // The first write of a new Raft group waits for the format level of a stopped member too.
-    if (["raft", "multi_region"].includes(deployment.layout.mode))
+    const isMixed = deployment.releases.size > 0;
+    if (isMixed || ["raft", "multi_region"].includes(deployment.layout.mode))
       await Promise.all(this.#callers.map((caller) => caller.call()));
     void this.#keepCalling();
-    await this.#hold(random.between(30, BUSY_MS));
-    await this.#injectFault(only);
-    await this.#hold(2 * BUSY_MS);
-    await this.#recover();
+    await (isMixed ? this.#upgrade(only) : this.#survive(only));
     this.#isCalling = false;
     if (!(await deployment.waitFor(RECOVERY_MS, () => this.#callers.every(({ isIdle }) => isIdle))))
       deployment.violate("progress", "a call has outlasted its timeout");
     await this.#recover();
     for (const caller of this.#callers) await checkCaller(deployment, caller);
     await this.#retrier?.check();
+  }
+
+  async #survive(fault: string | undefined): Promise<void> {
+    await this.#hold(this.#deployment.random.between(30, BUSY_MS));
+    await this.#injectFault(fault);
+    await this.#hold(2 * BUSY_MS);
+    await this.#recover();
+  }
+
+  /** The fault hits either the two releases, or the raise of the format level. */
+  async #upgrade(fault: string | undefined): Promise<void> {
+    const deployment = this.#deployment;
+    const { random } = deployment;
+    const raising = deferred();
+    if (this.#retrier) this.#retrier.pause = raising.promise;
+    // The expected responses assume that every member has applied the first format level.
+    await Promise.all(deployment.members.map(({ replicator }) => replicator.read("QUORUM")));
+    this.#beBusy();
+    await administer(deployment);
+    await this.#recover();
+    const isFaultFirst = random.chance(2, 3);
+    if (isFaultFirst) await this.#survive(fault);
+    await upgradeInTurn({ deployment, hold: (ms) => this.#hold(ms) });
+    await this.#recover();
+    // A primary refuses a transfer until it has reached the restarted witness.
+    await deployment.waitFor(RECOVERY_MS, async () => {
+      const all = await Promise.all(deployment.members.map((one) => one.replicator.health()));
+      return all.every(({ problems }) =>
+        problems.every(({ code }) => code !== "arbiter_unreachable"),
+      );
+    });
+    const raise = async (): Promise<void> => {
+      await this.#hold(random.between(0, BUSY_MS));
+      raising.resolve();
+      if (this.#retrier) this.#retrier.pause = undefined;
+      await finishUpgrade(deployment);
+      await this.#hold(BUSY_MS);
+    };
+    await Promise.all([raise(), isFaultFirst || this.#survive(fault)]);
   }
 
   async #injectFault(only: string | undefined): Promise<void> {
@@ -125,17 +164,22 @@ class Run {
 /**
  * Runs one seed, and returns the deployment with the findings.
  * @param options.retries - adds requests whose attempts are refused, duplicated and delayed
+ * @param options.previous - the release that some hosts run, until a rolling upgrade
  */
 export function runSeed(
   mode: Mode,
   seed: number,
-  options: RunOptions & { readonly retries?: boolean } = {},
+  options: RunOptions & {
+    readonly retries?: boolean;
+    readonly previous?: Release | undefined;
+  } = {},
 ): Promise<Deployment> {
   const random = seededRandom(`callers-${mode}-${seed}`);
   const layout = withTimings(chooseLayout(mode, random), random);
   const deployment = new Deployment(layout, random, options.trace);
   // Without that, one lost packet costs a connection 5 s, which is a caller's whole timeout.
   deployment.network.resendsSyn = true;
+  if (options.previous) mixReleases(deployment, options.previous);
   const retrier = options.retries ? new Retrier(deployment) : undefined;
   const play = () => new Run(deployment, retrier).play(options.fault);
   return simulate(deployment, play).finally(retrier?.restore);

@@ -1,18 +1,20 @@
-import { runChecks } from "../../../pkg/admin/monitoring/health-checks.js";
 import type { ReplicatorClient, ReplicatorEvent } from "../../../pkg/replication/index.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
 import { WITNESS } from "../../../pkg/simulation/topology.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
 import type { Storage } from "../../../pkg/storage/index.js";
-import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
 import { drainMicrotasks } from "../../harness/microtasks.js";
 import { type SeededRandom, SimNetwork, VirtualTime } from "../../support/index.js";
 import { SimNode } from "../../support/sim-node.js";
 import { openRegionStore, type Store } from "../accidents/stores.js";
 import { ApplicationThread } from "../support/application-thread.js";
 import { withoutSyncs } from "../support/without-syncs.js";
-import { configOf, type Layout } from "./layout.js";
+import type { Layout } from "./layout.js";
+import * as current from "./release.js";
+
+export type Release = typeof current;
+export const CURRENT: Release = current;
+export type Host = Member | Witness;
 
 export type Invariant =
   | "progress"
@@ -28,7 +30,7 @@ export type Invariant =
 export type Trace = (line: string) => void;
 
 /** More than a run writes. The default allocates megabytes. */
-const REMEMBERED_REQUESTS = 1_000;
+const REMEMBERED_REQUESTS = 4_000;
 const CHECK_LIMITS = { checkTimeoutMs: 1_000 };
 
 /** A node with data. A region's store survives every crash; the others are rebuilt from the log. */
@@ -51,6 +53,10 @@ export class Member extends SimNode {
     this.#deployment = deployment;
   }
 
+  get release(): Release {
+    return this.#deployment.releaseOf(this);
+  }
+
   get isRunning(): boolean {
     return this.system !== undefined && !this.isSuspended;
   }
@@ -61,13 +67,15 @@ export class Member extends SimNode {
 
   async start(): Promise<void> {
     const { layout, time, random, trace, listeners } = this.#deployment;
+    const { configOf, LEVEL_NEWEST, MemoryStorage, SimNode } = this.release;
     const clock = time.clock({ ratePpm: random.between(-20_000, 20_000) });
     this.spawn({ clock });
     this.storage = (this.regionStore?.storage as Storage) ?? new MemoryStorage(REMEMBERED_REQUESTS);
     const store = this.regionStore ? withoutSyncs(this.storage, LEVEL_NEWEST) : this.storage;
     if (layout.hasThreads) this.thread = new ApplicationThread(store, clock);
     const machine = this.thread ?? store;
-    this.replicator = this.open(configOf(layout, this.group, this.name), machine, {
+    const config = configOf(layout, this.group, this.name);
+    this.replicator = SimNode.prototype.open.call(this, config, machine, {
       log: (_level, event, message, fields) => {
         trace?.(`${this.name} ${event}: ${message} ${JSON.stringify(fields ?? {})}`);
         if (event === "snapshot_received")
@@ -88,25 +96,58 @@ export class Member extends SimNode {
     if (!this.isRunning) return false;
     const { replicator, storage } = this;
     const sources = { replicator, storage, timers: this.#deployment.time, limits: CHECK_LIMITS };
-    return (await runChecks(["log", "disk", "leader"], sources)).every(({ ok }) => ok);
+    const checks = await this.release.runChecks(["log", "disk", "leader"], sources);
+    return checks.every(({ ok }) => ok);
+  }
+
+  /** Opens a region's store in this member's release, from the files of the last one. */
+  async openStore(): Promise<void> {
+    const files = (await this.regionStore?.files(false)) ?? new Map();
+    await this.regionStore?.dispose();
+    this.regionStore = await openRegionStore(
+      files,
+      "nornicdb",
+      this.#deployment.time.clock(),
+      (options) =>
+        this.release.openRegionStorage({ ...options, rememberedRequestsMax: REMEMBERED_REQUESTS }),
+    );
+  }
+}
+
+class Witness extends SimWitness {
+  readonly #deployment: Deployment;
+
+  constructor(deployment: Deployment) {
+    super(WITNESS, deployment);
+    this.#deployment = deployment;
+  }
+
+  override start(): Promise<void> {
+    return this.#deployment.releaseOf(this).SimWitness.prototype.start.call(this);
   }
 }
 
 /** The machines and the network of one run, and its findings. */
 export class Deployment {
-  readonly time = new VirtualTime({ settle: drainMicrotasks });
+  /** Work that takes real time, during which virtual time stands still. */
+  #realWork: Promise<void> | undefined;
+  readonly time = new VirtualTime({ settle: () => this.#realWork ?? drainMicrotasks() });
   readonly layout: Layout;
   readonly random: SeededRandom;
   readonly trace: Trace | undefined;
   readonly network: SimNetwork;
   readonly members: readonly Member[];
-  readonly hosts: readonly (Member | SimWitness)[];
+  readonly hosts: readonly Host[];
+  /** The hosts that do not run this checkout. */
+  readonly releases = new Map<Host, Release>();
   readonly listeners = new Set<(member: Member, event: ReplicatorEvent) => void>();
   readonly violations: { readonly invariant: Invariant; readonly detail: string }[] = [];
   /** The faults so far, and how long writes took to resume where that was measured. */
   readonly faults: { readonly title: string; pauseMs?: number }[] = [];
   /** The host that was cut off for longer than the default timeout. */
   isolation: { readonly host: string; readonly fromMs: number } | undefined;
+  /** When a host was first stopped on purpose although its group could not spare it. */
+  downtimeFromMs = Infinity;
   /** The size of the last snapshot, which a deposed `async` primary needs to rejoin. */
   snapshotBytes = 0;
 
@@ -122,15 +163,35 @@ export class Deployment {
     this.members = layout.groups.flatMap((group) =>
       group.map((name) => new Member(name, group, this)),
     );
-    const witnesses = layout.arbiter === "witness" ? [new SimWitness(WITNESS, this)] : [];
+    const witnesses = layout.arbiter === "witness" ? [new Witness(this)] : [];
     this.hosts = [...witnesses, ...this.members];
   }
 
   /** Takes real time, so it must finish before virtual time runs. */
   async openStores(): Promise<void> {
     if (this.layout.mode !== "multi_region") return;
-    for (const member of this.members)
-      member.regionStore = await openRegionStore(new Map(), "nornicdb", this.time.clock());
+    for (const member of this.members) await member.openStore();
+  }
+
+  releaseOf(host: Host): Release {
+    return this.releases.get(host) ?? CURRENT;
+  }
+
+  /** Replaces the program of a stopped host with this checkout. */
+  async upgrade(host: Host): Promise<void> {
+    this.releases.delete(host);
+    if (!(host instanceof Member) || host.regionStore === undefined) return;
+    await new Promise<void>((resolve, reject) =>
+      this.time.soon(() => {
+        this.#realWork = host
+          .openStore()
+          .then(resolve, reject)
+          .then(() => {
+            this.#realWork = undefined;
+            return drainMicrotasks();
+          });
+      }),
+    );
   }
 
   membersOf(group: readonly string[]): readonly Member[] {

@@ -2,6 +2,7 @@ import { parseArgs } from "node:util";
 import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
 import * as callerFaults from "../callers/faults.js";
 import { runSeed as runCallers } from "../callers/run.js";
+import { importPrevious } from "../callers/upgrade.js";
 import * as slownessFaults from "./faults.js";
 import { runSeed as runSlowness } from "./run.js";
 
@@ -13,15 +14,18 @@ const { values, positionals } = parseArgs({
     seed: { type: "string", default: "1" },
     count: { type: "string", default: "100" },
     callers: { type: "boolean", default: false },
+    attempts: { type: "boolean", default: false },
     fault: { type: "string" },
     trace: { type: "boolean", default: false },
   },
 });
-const { fault, callers } = values;
+const { fault, attempts } = values;
+const callers = values.callers || attempts;
+const previous = attempts ? await importPrevious() : undefined;
 const runSeed = callers ? runCallers : runSlowness;
 const { MACHINE_FAULTS, CLUSTER_FAULTS } = callers ? callerFaults : slownessFaults;
 const FAULTS = Object.keys({ ...MACHINE_FAULTS, ...CLUSTER_FAULTS });
-const USAGE = `usage: npm run slowness -- [--callers] [--seed N] [--count M] [--trace] [--fault NAME] [MODE …]
+const USAGE = `usage: npm run slowness -- [--callers | --attempts] [--seed N] [--count M] [--trace] [--fault NAME] [MODE …]
 modes: ${MODES.join(", ")}
 faults: ${FAULTS.join(", ")}`;
 const first = Number(values.seed);
@@ -33,7 +37,9 @@ async function sweep(mode: Mode): Promise<void> {
   const before = process.cpuUsage();
   let failed = 0;
   for (let seed = first; seed < first + count; seed += 1) {
-    const run = await runSeed(mode, seed, { fault, trace: values.trace ? print : undefined });
+    const trace = values.trace ? print : undefined;
+    const options = { fault, trace, retries: attempts, previous: seed % 2 ? undefined : previous };
+    const run = await runSeed(mode, seed, options);
     const { arbiter, syncMode } = run.layout;
     const variant = arbiter === undefined ? "" : ` (${arbiter}, ${syncMode})`;
     for (const { invariant, detail } of run.violations)

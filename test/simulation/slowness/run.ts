@@ -1,10 +1,8 @@
-import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
 import type { Mode } from "../../../pkg/replication/index.js";
-import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
 import { seededRandom, settle } from "../../support/index.js";
 import { override } from "../accidents/override.js";
 import { Clients } from "./clients.js";
-import { Deployment, Member, type Trace } from "./deployment.js";
+import { CURRENT, Deployment, Member, type Trace } from "./deployment.js";
 import { CLUSTER_FAULTS, type Fault, MACHINE_FAULTS } from "./faults.js";
 import {
   BOUND_MS,
@@ -125,10 +123,11 @@ export async function simulate(
 ): Promise<Deployment> {
   deployment.trace?.(JSON.stringify(deployment.layout));
   // The production values of these limits would dominate the CPU time.
-  const restorers = [
+  const releases = [...new Set([CURRENT, ...deployment.releases.values()])];
+  const restorers = releases.flatMap(({ DEFAULT_HA_LIMITS, LOG_LIMITS }) => [
     override(DEFAULT_HA_LIMITS, { skippedEntries: 20 }),
     override<{ scanBytes: number }>(LOG_LIMITS, { scanBytes: 8_192 }),
-  ];
+  ]);
   try {
     await deployment.openStores();
     await deployment.time.run(play(), { ticksMax: 500_000 });
