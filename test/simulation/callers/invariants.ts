@@ -45,8 +45,10 @@ function checkErrors(deployment: Deployment, { id, write, read, isOnPreviousRele
   for (const outcome of [write, read]) {
     if (outcome?.error === undefined || OUTAGE_ERRORS.test(outcome.error.code)) continue;
     if (outcome.error.code === "SHUTTING_DOWN" && outcome.isOnStoppingNode) continue;
-    // In 0.9.0, a write can time out while it waits behind the retry of a refused request.
-    if (outcome.error.code === "OVERLOADED" && isOnPreviousRelease) continue;
+    // In 0.9.0, a write waits behind the retry of a refused request, until its timeout or a stop.
+    if (isOnPreviousRelease && outcome.error.code === "OVERLOADED") continue;
+    if (isOnPreviousRelease && outcome.error.code === "CLOSED" && outcome.isOnStoppingNode)
+      continue;
     deployment.violate("error", `${id}: ${outcome.error}`);
   }
   if (read?.error?.outcome === "unknown") deployment.violate("error", `${id}: ${read.error}`);
