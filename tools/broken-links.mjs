@@ -15,10 +15,13 @@ export function brokenLinks(files, read) {
     else if (/^dist\/.*\.c?js$/.test(file))
       targets = unwrap(read(file)).match(PAGE_IN_MESSAGE) ?? [];
     return [...new Set(targets)]
-      .filter((target) => !isPackaged(target))
+      .filter((target) => !isPackaged(target) && target !== SOURCE_GUIDE)
       .map((target) => `broken link in ${file}: ${target} is not in the package`);
   });
 }
+
+/** The one page that the manual offers only to readers of a checkout, because it links to sources. */
+const SOURCE_GUIDE = "pkg/replication/README.md";
 
 /** Our directories are lower case; the bundled fastify names its own `docs/Reference`. */
 const PAGE_IN_MESSAGE = /(?<![\w/-])docs\/([a-z-]+\/)*[\w-]+\.md/g;
