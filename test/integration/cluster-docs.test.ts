@@ -22,10 +22,7 @@ const folder = mkdtempSync(path.join(tmpdir(), "cluster-docs-"));
 let machines: Machines;
 const [shown] = new Runbook("docs/operations/deploy.md", { cwd: folder }).of("yaml") as [CodeBlock];
 /** The deployment's settings for `nornicd`, without a backup or authentication. */
-const settings = shown.text.replace(
-  /^(sqlite_file|files|auth_tokens_file|admin|backup):.*\n/gm,
-  "",
-);
+const settings = shown.text.replace(/^(files|auth_tokens_file|admin|backup):.*\n/gm, "");
 
 /** Runs a step with the variables that the deployment page exports. */
 function shells(step: CodeBlock): readonly Shell[] {

@@ -36,11 +36,17 @@ async function openMachines(cwd: string): Promise<Machines> {
     const env = Object.fromEntries(variables.map((pair) => pair.split("=")));
     const url = `http://127.0.0.1:${portOf(machines, id, 7474)}`;
     const PORT = portOf(machines, id, Number(env.PORT));
-    const volume = workOnVolume(cwd, machines.localize(id, "/var/lib/app"));
+    const volume = workOnVolume(cwd, path.dirname(machines.localize(id, "/var/lib/app")));
     return startMember(volume, words("ExecStart").split(" "), { ...env, PORT }, url);
   });
   onTestFinished(() => machines.close());
   return machines;
+}
+
+function seatsIn(file: string): string {
+  const db = new Database(file, { fileMustExist: true });
+  onTestFinished(() => void db.close());
+  return db.prepare("SELECT seat FROM seats").pluck().all().join();
 }
 
 /** Waits until every node votes and is healthy, and returns the leader's id. */
@@ -73,7 +79,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
       environment: { MACHINE },
       substitutions: [
         ...substitutions,
-        ["/opt/app", cwd],
+        ["/opt/app", path.dirname(new Map(substitutions).get("/etc/nornic") ?? cwd)],
         [SHOWN.proxy, address],
         [SHOWN.time, time || SHOWN.time],
       ],
@@ -108,7 +114,7 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
 
   await follow("Configure the nodes");
   for (const id of IDS) {
-    machines.configure(id, page.of("yaml")[0].text.replace("files: [/var/lib/app/", "files: ["));
+    machines.configure(id, page.of("yaml")[0].text.replace("files: [/var/lib/", "files: ["));
     for (const name of ["secret", "backup.key", "tokens"])
       copyFileSync(path.join(cwd, name), path.join(machines.settingsOf(id), name));
   }
@@ -155,16 +161,16 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
   await untilBackedUp();
 
   await follow("Restore the backup");
-  await until("the next instance serves", async () => (await seats()) === "1A,1B");
+  const earlier = machines.localize("n1", "/var/backups/earlier/app/app.db");
+  expect(seatsIn(earlier)).toBe("1A,1B");
   await followIn("backup-restore.md", "Restore a cluster");
   await untilAllVote(machines);
   await sell("1D");
   expect(await seats()).toBe("1A,1B,1D");
   expect(await download()).toBe("A poster");
 
-  await follow("Return to a plain file");
-  const plain = new Database(machines.localize("n1", "/var/lib/app/app.db"));
-  onTestFinished(() => void plain.close());
-  expect(plain.prepare("SELECT seat FROM seats").pluck().all().join()).toBe("1A,1B,1D");
+  const last = await untilAllVote(machines);
+  for (const id of [...IDS.filter((one) => one !== last), last]) await machines.stop(id, "SIGTERM");
+  expect(seatsIn(machines.localize(last, "/var/lib/app/app.db"))).toBe("1A,1B,1D");
   expect(page.of("sh").filter((step) => !followed.has(step))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
 import { requires } from "../harness/prerequisites.js";
 import { exampleProject, readExample } from "../harness/runbooks/example-application.js";
-import { inTerminal, saveFiles, type Terminal } from "../harness/runbooks/project.js";
+import { inTerminal, type Terminal } from "../harness/runbooks/project.js";
 import { Runbook } from "../harness/runbooks/runbook.js";
 import { expectHealthy } from "../harness/verdicts.js";
 
@@ -12,34 +12,28 @@ const PAGE = "docs/tutorial.md";
 const FIRST_TERMINAL = "# in the first terminal\n";
 const BOTH_TERMINALS = "# in both terminals\n";
 
-it("the tutorial prints the shipped application", () => {
-  const shown = new Runbook(PAGE, { cwd: "" }).of("js").map(({ text }) => `${text}\n`);
-  expect(shown).toEqual(
-    ["app.mjs", "migrate.mjs"].map((name) => `// ${name}\n${readExample(name)}`),
-  );
-});
-
 /** `npm run package -- --tutorial` names a project with the installed package, which other tests share. */
 function project(): string {
   const installed = process.env.INSTALLED_PROJECT;
   if (installed === undefined) return exampleProject();
   const cwd = mkdtempSync(path.join(installed, "tutorial-"));
   symlinkSync(path.join(installed, "node_modules"), path.join(cwd, "node_modules"));
+  for (const name of ["app.mjs", "migrate.mjs"])
+    writeFileSync(path.join(cwd, name), readExample(name));
   return cwd;
 }
 
-it("the tutorial's service is adopted, migrates, is restored, leaves and fails over", {
-  ...requires("curl"),
+it("the tutorial's service migrates, is restored and fails over", {
+  ...requires("curl", "openssl"),
   timeout: 600_000,
 }, async () => {
   const cwd = project();
-  saveFiles(PAGE, cwd);
   const port = `${(await freePorts(1))[0]}`;
   const admin = await freePorts(3);
   const substitutions = new Map([
     [":8080", `:${port}`],
     ["=8080", `=${port}`],
-    ["/tmp/earlier.db", `${cwd}-earlier.db`],
+    ["/tmp/before", `${cwd}-before`],
   ]);
   const page = new Runbook(PAGE, { cwd, attemptsMax: 20, shells: () => [{ substitutions }] });
   let variables = "";
@@ -81,8 +75,7 @@ it("the tutorial's service is adopted, migrates, is restored, leaves and fails o
       continue;
     }
     if (step.text.startsWith(BOTH_TERMINALS)) variables += `${step.text}\n`;
-    const position = /^(\d+) .* DELETE FROM/m.exec(await page.follow(step))?.[1];
-    if (position !== undefined) substitutions.set("--before 7", `--before ${position}`);
+    await page.follow(step);
   }
   await interrupt();
   expect(first?.output()).toContain("all nodes are stopped");

@@ -15,15 +15,13 @@ FROM node:${NODE_VERSION}-bookworm-slim
 WORKDIR /app
 COPY --from=build /app /app
 COPY --from=build --chown=10001:10001 /data /data
-# For a volume that already has a node, keep its data directory, which the guard file app.db names.
 ENV PATH=/app/node_modules/.bin:$PATH \
     NODE_ENV=production \
     HOST=0.0.0.0 \
     PORT=8080 \
-    DATABASE_FILE=/data/app.db \
-    NORNICDB_SQLITE_FILE=/data/app.db \
-    NORNICDB_FILES=/data/uploads \
-    NORNICDB_DATA_DIR=/data/app.db.nornic
+    DATABASE_FILE=/data/app/app.db \
+    NORNICDB_FILES=/data/app \
+    NORNICDB_DATA_DIR=/data/nornic
 USER 10001:10001
 VOLUME /data
 EXPOSE 8080 7474 7688

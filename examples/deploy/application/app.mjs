@@ -6,8 +6,10 @@ import { dirname } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import Database from "better-sqlite3";
 
-const file = process.env.DATABASE_FILE ?? "app.db";
+const file = process.env.DATABASE_FILE ?? "storage/app.db";
+mkdirSync(dirname(file), { recursive: true });
 const db = new Database(file);
+db.pragma("journal_mode = WAL");
 db.exec("CREATE TABLE IF NOT EXISTS seats (seat TEXT PRIMARY KEY, buyer TEXT NOT NULL)");
 db.exec("CREATE TABLE IF NOT EXISTS uploads (id TEXT PRIMARY KEY)");
 

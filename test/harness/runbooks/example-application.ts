@@ -30,8 +30,10 @@ export function exampleProject(): string {
  */
 export function workOnVolume(project: string, volume: string): string {
   mkdirSync(volume, { recursive: true });
-  const script = path.join(volume, "app.mjs");
-  if (!existsSync(script)) symlinkSync(path.join(project, "app.mjs"), script);
+  for (const name of ["app.mjs", "migrate.mjs"]) {
+    const script = path.join(volume, name);
+    if (!existsSync(script)) symlinkSync(path.join(project, name), script);
+  }
   return volume;
 }
 

@@ -72,13 +72,14 @@ it.each(["Deployment", "StatefulSet"])(
   },
 );
 
-it("the image keeps the file outside the data directory, and contains no database", () => {
+it("the image lists the database but not the data directory, and contains no database", () => {
   const env = environmentOf(PODS[0]);
-  expect(`${env.NORNICDB_SQLITE_FILE}/`.startsWith(`${env.NORNICDB_DATA_DIR}/`)).toBe(false);
+  const isListed = (file: string) => `${file}/`.startsWith(`${env.NORNICDB_FILES}/`);
+  expect([env.DATABASE_FILE, env.NORNICDB_DATA_DIR].map(isListed)).toEqual([true, false]);
   const patterns = readExample("Dockerfile.dockerignore").match(/^[^#\n].*/gm);
   const isIgnored = (file: string) => patterns.some((one) => matchesGlob(file, one));
   const data =
-    "app.db db/app.db db/app.db-wal prisma/dev.sqlite a.sqlite3 db/a.db.original db/a.db.nornic backup uploads";
+    "app.db db/app.db db/app.db-wal prisma/dev.sqlite a.sqlite3 db/a.db.original db/a.db.nornic backup storage";
   expect(data.split(" ").filter((file) => !isIgnored(file))).toEqual([]);
   expect(["app.mjs", "src/users.db.ts", "src/backup"].filter(isIgnored)).toEqual([]);
 });

@@ -148,10 +148,11 @@ describe("examples/monitoring", () => {
       expect(shown.join()).toContain(name);
   });
 
-  it("the reference documents every alert", () => {
-    const page = readFileSync(path.join(ROOT, "docs/reference/alerts.md"), "utf8");
-    const told = [...page.matchAll(/^\| `(Nornic\w+)` \|/gm)].map(([, name]) => name);
-    expect(told).toEqual(alerts.map(({ alert }) => alert));
+  it("every alert has a summary and names the next action", () => {
+    const lacking = alerts.filter(
+      ({ annotations }) => !annotations?.summary || !annotations.action,
+    );
+    expect(lacking.map(({ alert }) => alert)).toEqual([]);
   });
 
   it("promtool accepts the rules, and each alert fires in its test", requires("promtool"), () => {

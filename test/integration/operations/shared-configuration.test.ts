@@ -7,11 +7,12 @@ import { requires } from "../../harness/prerequisites.js";
 import { Runbook } from "../../harness/runbooks/runbook.js";
 import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
 
-/** The file of the deployment page, with paths in the working directory and without the backup. */
+/** The file of the deployment page, with relative paths, a named database and no backup. */
 const CONFIGURATION = new Runbook("docs/operations/deploy.md", { cwd: "." })
   .of("yaml")[0]
   .text.replace(/^backup:.*\n/m, "")
-  .replace(/\/etc\/nornic|\/var\/lib(\/app)?/g, ".");
+  .replace(/^files:.*/m, "sqlite_file: ./app.db")
+  .replace(/\/etc\/nornic|\/var\/lib/g, ".");
 const WITH_HOSTS = [
   "unshare",
   "--mount",

@@ -40,7 +40,7 @@ it(
   "exports, imports, restores and leaves as the guide prints it",
   requires("sqlite3"),
   async () => {
-    const guide = fs.readFileSync(`${ROOT}/docs/guides/existing-applications.md`, "utf8");
+    const guide = fs.readFileSync(`${ROOT}/docs/guides/named-database.md`, "utf8");
     const section = /## Getting data in and out[\s\S]*?\n## /.exec(guide)?.[0] ?? "";
     const [migrate, restore, leave] = codeBlocks(section).map(({ text }) => text);
     const app = project({ "shell.cjs": SHELL });
