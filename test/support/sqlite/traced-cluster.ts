@@ -33,7 +33,11 @@ export class TracedMember {
     symlinkSync(NODE_SQLITE3, this.machine.at("node_modules/sqlite3"));
     symlinkSync(path.join(ROOT, "node_modules/libsql"), this.machine.at("node_modules/libsql"));
     const command = [runtime.node, runtime.launcher, "run", "--instances", "all", "--", "/bin/sh"];
-    const settings = { ...env, ...(!hasPipes && { PATH: "" }) };
+    const settings = {
+      ...env,
+      NORNICDB_LOCAL_FILES: "actual.json",
+      ...(!hasPipes && { PATH: "" }),
+    };
     this.#run = new Program(command, this.machine.directory, settings);
   }
 
