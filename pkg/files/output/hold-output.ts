@@ -1,5 +1,6 @@
 import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
+import { trackBegunWrites } from "./begun-writes.js";
 import { holdSockets } from "./hold-sockets.js";
 import { OutputLink } from "./link.js";
 import { OUTPUT_VARIABLE } from "./protocol.js";
@@ -11,6 +12,8 @@ export function holdOutput(): void {
   if (token === undefined || socketFile === undefined) return;
   const link = new OutputLink(socketFile, token);
   holdSockets(link);
+  // A staged call replaces the tracked one, so no output waits for a large file.
+  trackBegunWrites();
   stageLargeFiles(link);
   flushBeforeBlocking(link);
   subscribe("tracing:net.server.listen:asyncEnd", () => link.onListening());

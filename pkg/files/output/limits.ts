@@ -7,6 +7,8 @@ export const OUTPUT_LIMITS = {
   barriersMax: 32,
   /** A larger file is staged before it appears. */
   unstagedBytesMax: 8 * 1024 * 1024,
+  /** How long output waits for asynchronous writes that have begun and not completed. */
+  begunWriteMs: 500,
   /** How long a process outlives its link. `run` ends it sooner, unless `run` was killed. */
   orphanMs: 5_000,
   /** How often the node checks the format level while it is too low, and repeats a failed read. */

@@ -5,6 +5,7 @@ import { messageOf } from "../../base/message-of.js";
 import { dialLocal } from "../../runtime/node/local-socket.js";
 import { codeOf } from "../../runtime/node/system-error.js";
 import { repeatInBackground, systemTimers } from "../../runtime/node/time.js";
+import { afterBegunWrites } from "./begun-writes.js";
 import { OUTPUT_LIMITS } from "./limits.js";
 import {
   encodeLine,
@@ -44,6 +45,8 @@ export class OutputLink {
   readonly #asked: Set<Waiter>[] = [];
   #next = new Set<Waiter>();
   #decided = 0;
+  /** The last ticket that the node has received. Its barrier decides the earlier ones too. */
+  #requested = 0;
   #lastStage = 0;
   #socket: Socket | undefined;
   #failure = "";
@@ -74,8 +77,11 @@ export class OutputLink {
 
   /** Blocks the thread until all its held output is decided. */
   flush(): void {
-    for (this.#ask(); this.#asked.length > 0; )
+    for (this.#ask(); this.#asked.length > 0; ) {
+      // Asynchronous writes cannot complete meanwhile.
+      this.#request(this.#decided + this.#asked.length);
       this.#onBytes(this.#blocking((fd) => readSync(fd, this.#buffer, 0, READ_BYTES, null)));
+    }
   }
 
   /** Never rejects: if a file cannot be staged, the cut that finds it decides. */
@@ -97,8 +103,14 @@ export class OutputLink {
     const ticket = this.#decided + this.#asked.push(this.#next);
     this.#next = new Set();
     if (this.#socket === undefined) this.#decide(ticket, this.#failure);
-    else this.#send(["barrier", ticket]);
+    else afterBegunWrites(() => this.#request(ticket));
   };
+
+  #request(ticket: number): void {
+    if (ticket <= this.#requested) return;
+    this.#requested = ticket;
+    this.#send(["barrier", ticket]);
+  }
 
   #send(request: ThreadMessage): void {
     this.#socket?.ref();

@@ -221,6 +221,12 @@ export function guardWrites(): void {
   syncBuiltinESMExports();
 }
 
+/** @param given - the first argument of a call of `fs` */
+export function isReplicated(given: unknown): boolean {
+  const file = toPath(given);
+  return file !== undefined && nested(() => currentGuard()?.replicates(file) === true);
+}
+
 /** Without `run`, the settings are known only at the first open, and concern only databases. */
 export function adoptPolicy(load: () => WritePolicy): void {
   // The open of the named database reports invalid settings.

@@ -129,6 +129,11 @@ export class WriteGuard {
     return Math.max(others + size, logged) + bytes > FILE_LIMITS.totalBytesMax ? FULL : undefined;
   }
 
+  /** Whether a write to that path, which may be relative or a link, changes a replicated file. */
+  replicates(given: string): boolean {
+    return this.#isReplicated(canonicalPath(given));
+  }
+
   #isReplicated(file: string): boolean {
     return this.#rules.isListed(file) && !this.#rules.isLeftOut(file);
   }

@@ -135,6 +135,24 @@ for (const version of ["own", ...NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))])
       expect([await held.exited, held.lines], held.err).toEqual([0, plain.lines]);
     });
 
+    it("HO-7 a response waits for the writes that have begun", requires("linux"), async () => {
+      const [machine] = await machinesOf("standalone", { UV_THREADPOOL_SIZE: "1" });
+      const command = [node, workload("unawaited-writes.cjs")];
+      const names = ["stream", "callback", "promise", "blocked"];
+      machine.run(command);
+      for (const name of names) {
+        const { address } = await listenerOf([machine], "http");
+        await new Promise((done) =>
+          overHttp(address, name, () => done(machine.current.signal("SIGKILL"))),
+        );
+        rmSync(machine.at("data"), { recursive: true });
+        machine.run(command);
+      }
+      await listenerOf([machine], "http");
+      const stored = names.map((name) => machine.at(`data/${name}`)).filter(existsSync);
+      expect(stored.map((file) => readFileSync(file, "utf8"))).toEqual(["abc", "abc", "abc"]);
+    });
+
     if (!isOwn)
       it("HO-1 every protocol is held", { ...repetition(), timeout: 300_000 }, async () => {
         await killAtFirstBytes(await machinesOf("standalone"), [node, APPLICATION[1]]);
