@@ -26,6 +26,8 @@ export interface FilesHost {
   resume(pids: readonly number[]): Promise<void>;
   /** A change cannot be logged, so the instance must end. */
   fail(cause: string): void;
+  /** An operator has replaced a file that the instance uses. */
+  restart(): void;
   /** Resolves when the replica is not being replaced. */
   whenReadable(): Promise<void>;
   report(status: MemberStatus): void;

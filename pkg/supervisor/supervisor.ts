@@ -140,7 +140,7 @@ export class Supervisor {
   /** Restarts the instance, which does not count as a failure. */
   onImported(): void {
     if (this.#state.phase.name !== "running") return;
-    const text = "The application restarts, because an import has replaced its database";
+    const text = "The application restarts, because an import has replaced its data";
     this.#deps.logger.log("info", "application_restarted", text);
     this.#input({ kind: "imported" });
   }

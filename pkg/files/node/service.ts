@@ -63,6 +63,7 @@ export class FileService {
   #state: State = { name: "waiting" };
   #instance: FileInstance | undefined;
   #interruption: { readonly cause: string; readonly atMs: number } | undefined;
+  #mustRestart = false;
   #status: MemberStatus | undefined;
   #cancelTicks: Cancel | undefined;
   /** Rejects at the next entry that fails. */
@@ -85,6 +86,9 @@ export class FileService {
       fail: (cause) => {
         this.#interruption = { cause, atMs: systemClock.monotonicMs() };
         this.#instance?.fail(cause);
+      },
+      restart: () => {
+        this.#mustRestart = true;
       },
       async whenReadable() {
         while (machine.replacing !== undefined) await machine.replacing;
@@ -173,7 +177,7 @@ export class FileService {
     // Each entry has a timeout, and the first failure ends the wait.
     const cancelProgress = repeatInBackground(FILE_LIMITS.tickMs, onProgress);
     try {
-      if (this.#state.name !== "publishing" || this.#isDeposed) return;
+      if (this.#state.name !== "publishing" || this.#isDeposed || this.#mustRestart) return;
       this.#failure = deferred();
       const drained = this.#thread.calls.call("drain", [{ scans: true }]);
       await Promise.race([drained, this.#failure.promise]);
@@ -284,6 +288,7 @@ export class FileService {
     return this.#compare(async (signal) => {
       await floor.pass({ signal });
       const roots = await calls.call("newRoots", []);
+      this.#mustRestart = false;
       const own = async (): Promise<void> => {
         signal.throwIfAborted();
         await calls.call("seed", [roots, term]);
@@ -313,6 +318,8 @@ export class FileService {
     const state = this.#state;
     // No barrier would pass again, and a cut may have left it suspended.
     if (this.#thread.failure) this.#instance?.fail(this.#thread.failure);
+    if (this.#mustRestart && this.#hasInstance)
+      for (const restart of this.#deps.machine.importListeners) restart();
     if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
     calls.tell("suspend", []);
     // The next tick repeats a failed attempt.

@@ -14,6 +14,7 @@ serveCalls(
     send: (...args) => host.call("send", args),
     resume: (...args) => host.call("resume", args),
     fail: (...args) => host.tell("fail", args),
+    restart: () => host.tell("restart", []),
     whenReadable: () => host.call("whenReadable", []),
     report: (...args) => host.tell("report", args),
     log: (...args) => host.tell("log", args),

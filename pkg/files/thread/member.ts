@@ -26,7 +26,7 @@ import { type ListedFile, listLogged, listSetAside, type SetAsideEntry } from ".
 import { PowerLoss } from "./power-loss.js";
 import { publishSet } from "./publish-set.js";
 import { Publisher, type Sending } from "./publisher.js";
-import { notLogged, Publishing } from "./publishing.js";
+import { notLogged, Publishing, ReplacedInUse } from "./publishing.js";
 import { FileRecord, stampToRecord } from "./record.js";
 import { ReplicaAccess, Superseded } from "./replica-access.js";
 import type { Root } from "./root.js";
@@ -134,7 +134,8 @@ export class FileMember {
     const { stay, following } = state;
     const onFailure = (error: Error): void => {
       if (error instanceof LostDirectory) this.#setUnclean({});
-      this.#deps.host.fail(error.message);
+      if (error instanceof ReplacedInUse) this.#deps.host.restart();
+      else this.#deps.host.fail(error.message);
     };
     const changes = this.#changes;
     const publishing = new Publishing({ ...this.#deps, changes, following, onFailure }, stay);

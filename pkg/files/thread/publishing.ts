@@ -10,6 +10,7 @@ import { isRegular, nameOf } from "../../sqlite/format/files.js";
 import { type Cut, unitOf } from "../core/cut.js";
 import { FileImage } from "../disk/file-image.js";
 import { stampOf, statOf } from "../disk/read-disk.js";
+import { belongsToDatabase } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { Changes } from "./changes.js";
 import { Cutter, type TakenCut } from "./cutter.js";
@@ -37,6 +38,9 @@ interface Waiter {
 
 /** FS-12: nothing that follows this change may be acknowledged. */
 class Unloggable extends Error {}
+
+/** The instance would keep writing to the former file, so it restarts. */
+export class ReplacedInUse extends Unloggable {}
 
 export interface PublishingDeps extends MemberDeps {
   readonly changes: Changes;
@@ -266,6 +270,10 @@ export class Publishing {
     if (places.length > 0)
       await replica.inSnapshot(async () => {
         [index, places] = look();
+        const { openFiles } = this.#cutter.reader;
+        openFiles.expire();
+        const used = places.find(({ file }) => belongsToDatabase(file) || openFiles.find(file));
+        if (used) throw new ReplacedInUse(`an operator has replaced ${nameOf(used)}`);
         await following.reconcileAll(places, { phase: "running", isForced: true, isAlone: false });
       });
     following.seenIndex = index;

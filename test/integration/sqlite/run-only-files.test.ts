@@ -112,6 +112,11 @@ it("restores a listed database after the loss of the disk, and to an earlier tim
   const earlier = new Database(machine.at("earlier/data/app.db"));
   expect(earlier.prepare("SELECT v FROM t").pluck().all()).toEqual(["a"]);
   earlier.close();
+  // The instance has the database open, and would acknowledge writes to the replaced file.
+  const runs = machine.current.printed("rows").length;
+  expect((await nornicctl(machine, "files", "import", "earlier")).exit).toBe(0);
+  const restarted = async () => machine.current.printed("rows")[runs];
+  expect(await until("the application has restarted", restarted, POLLS)).toBe("a,c");
   const named = await nornicctl(machine, "restore", "--at", time, "--sqlite-file", "copy.db");
   expect(named.text).toContain("has no named database");
 });

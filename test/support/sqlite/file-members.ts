@@ -80,6 +80,7 @@ export class Disk {
         for (const pid of pids) process.kill(pid, "SIGCONT");
       },
       fail: (cause) => this.failures.push(cause),
+      restart: () => this.failures.push("restart"),
       async whenReadable() {},
       report() {},
       log(level, _event, message) {
