@@ -109,6 +109,7 @@ export class Applier {
   readonly #sqliteVersions: Set<string>;
   /** The successful requests of the open transaction. */
   #uncommitted: Request[] = [];
+  #hasUncommittedFiles = false;
   #dataVersion: unknown;
 
   constructor(connection: Connection, deps: ApplierDeps) {
@@ -150,6 +151,7 @@ export class Applier {
       this.#applyFiles(entry, command.body[1], command.chunk);
       return undefined;
     }
+    if (this.#hasUncommittedFiles) this.commit();
     if (command?.body[0] === "served") return void this.#applyServed(entry, command.body[1]);
     const isExecuted = execution?.index === index;
     const verdict = this.#duplicates.check(index, decoded, this.metadata.level, isExecuted);
@@ -213,6 +215,7 @@ export class Applier {
     Object.assign(this.metadata, session);
     this.#requests.onCommitted();
     this.#uncommitted = [];
+    this.#hasUncommittedFiles = false;
     this.committed = this.metadata.position;
   }
 
@@ -250,7 +253,8 @@ export class Applier {
 
   /**
    * Like a marker, it is no command of the database, so an open transaction continues after it. It
-   * commits at once, because `OR ROLLBACK` in a later entry would undo it.
+   * commits before the next command, whose `OR ROLLBACK` would undo it. Only patches share a
+   * transaction: a busy database logs one for each response, and they rewrite the same pages.
    */
   #applyFiles(entry: Entry, files: FilesEntry, bytes: Buffer | undefined): void {
     this.begin();
@@ -258,7 +262,8 @@ export class Applier {
     const text = `[0,${JSON.stringify(this.#files.apply(files, bytes, entry.index))}]`;
     this.#deps.onResult(entry, toResult(entry.index, { code: null, text }));
     this.#skip(entry);
-    this.commit();
+    this.#hasUncommittedFiles = true;
+    if (files.chunks.length > 0 || bytes === undefined) this.commit();
   }
 
   /** See `#applyFiles`. */
@@ -273,7 +278,7 @@ export class Applier {
     const before = formatOf(this.metadata, this.#deps.newestVersion);
     const { format, command = entry } = readLevelEntry(entry, before);
     // A level's rules for the connection take effect when the next transaction begins.
-    if (format.level !== before.level) this.commit();
+    if (format.level !== before.level || this.#hasUncommittedFiles) this.commit();
     this.metadata.level = format.level;
     this.executor.setLevel(format.level);
     this.metadata.version = format.version;

@@ -54,6 +54,20 @@ it("files need format level 13", () => {
   expect(replicaAt(12).run(put("a", "one"))).toMatch(/not one of openSqlite/);
 });
 
+it("FS-7 the patches of one batch survive OR ROLLBACK after them", () => {
+  const { run, read } = replicaAt(14);
+  const at = { root: "data", path: "a" };
+  const content = { kind: "file", mode: 0o600, mtimeMs: 1, size: 2, data: "", digest: "0" };
+  const patch = (number: number, base: number, text: string) => {
+    const changes = [{ ...at, base, content, patch: { chunks: [], ranges: [[number, 1]] } }];
+    const cut = { number, part: 0, isLast: true };
+    return command(["files", { source: "a", chunks: [], changes, cut }], Buffer.from(text));
+  };
+  const conflict = sqlCommand("INSERT OR ROLLBACK INTO t VALUES (1), (1)");
+  expect(run(patch(0, 0, "x"), patch(1, 3, "y"), conflict)).toMatch(/UNIQUE/);
+  expect(read((files) => files.readChunk(files.get(at).content, 0).toString())).toBe("xy");
+});
+
 it("FS-7 files are no write of the database, and survive OR ROLLBACK in their batch", () => {
   const { run, read, textOf } = replicaAt();
   run(sqlCommand("INSERT INTO t (rowid, v) VALUES (7, 1)"));

@@ -74,7 +74,7 @@ export class FileWriter {
   apply(entry: FilesEntry, bytes: Buffer = Buffer.alloc(0), index: number): number[] {
     const { source, chunks, changes, cut, seeded, sweeps = false } = entry;
     // An export copies free pages too, and must not contain a deleted file.
-    this.#connection.pragma("main.secure_delete = ON");
+    this.#connection.exec("PRAGMA main.secure_delete = ON");
     try {
       if (this.changesSchema) this.#createTables();
       const take = bytesFrom(bytes);
@@ -87,7 +87,7 @@ export class FileWriter {
       if (results.includes(index) || seeded) this.#finish(entry, index);
       return results;
     } finally {
-      this.#connection.pragma("main.secure_delete = OFF");
+      this.#connection.exec("PRAGMA main.secure_delete = OFF");
     }
   }
 

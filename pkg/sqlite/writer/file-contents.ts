@@ -28,7 +28,8 @@ const WRITES = {
   dropData: "DELETE FROM _nornic_file_data WHERE id = ?",
   putPiece: `INSERT INTO _nornic_file_pieces VALUES (${PIECE}, ?, ?, ?, ?)
     ON CONFLICT DO UPDATE SET log_index = excluded.log_index, bytes = excluded.bytes`,
-  dropPieces: `DELETE FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE} RETURNING hash`,
+  hashes: `SELECT hash FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE}`,
+  dropPieces: `DELETE FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE}`,
 } as const;
 
 export type PatchedContent = FileContent & Required<Pick<FileContent, "pieces">>;
@@ -118,9 +119,11 @@ export class FileContents {
     this.#use(hash, 1);
   }
 
+  /** Most patches drop none, and `RETURNING` would create a temporary table for each. */
   #dropPieces(id: number, from: number, to: number): void {
-    for (const hash of this.#statement("dropPieces").pluck().all(id, from, id, to))
-      if (typeof hash === "string") this.#use(hash, -1);
+    const hashes = this.#statement("hashes").pluck().all(id, from, id, to);
+    if (hashes.length > 0) this.#statement("dropPieces").run(id, from, id, to);
+    for (const hash of hashes) if (typeof hash === "string") this.#use(hash, -1);
   }
 
   #use(hash: string, count: 1 | -1): void {
