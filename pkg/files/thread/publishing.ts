@@ -253,7 +253,14 @@ export class Publishing {
       extra: purposes.has("start") ? { seeded: [] } : sweeps ? { sweeps } : undefined,
     });
     this.#isInDoubt = false;
-    if (taken !== undefined) this.#record(taken, readMs);
+    if (taken === undefined) return;
+    this.#settle(taken);
+    // The cut is committed, and the loss of its record is safe, so no response waits for that.
+    if (taken.logged.length > 0 && purposes.has("response")) {
+      for (const { purpose, done } of this.#served) if (purpose === "response") done.resolve();
+      await nextTurn();
+    }
+    this.#record(taken.logged, readMs);
   }
 
   /** Writes what an operator has published. */
@@ -307,8 +314,8 @@ export class Publishing {
     return purposes.size > 0 || !removed.some(isRecent);
   }
 
-  #record({ cut, logged }: TakenCut, readMs: number): void {
-    const { changes, faults, record } = this.#deps;
+  #settle({ cut, logged }: TakenCut): void {
+    const { changes, faults } = this.#deps;
     const { reader, restless } = this.#cutter;
     const held = new Set(logged.map(([reading]) => reading));
     for (const [file, reading] of cut.readings) {
@@ -330,6 +337,10 @@ export class Publishing {
       else reader.trails.delete(at.file);
       if (content === undefined) faults.delete(`${at.file}\0slow`);
     }
+  }
+
+  #record(logged: TakenCut["logged"], readMs: number): void {
+    const { record } = this.#deps;
     const known = logged.filter(([{ at }, version]) => version || record.get(at));
     if (known.length === 0) return;
     record.atOnce(() => {
