@@ -70,6 +70,10 @@ export const sqliteFile = ({ dataDir }: Pick<DataDirectories, "dataDir">): strin
 export const localSocket = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, FILES.local, "node.sock");
 
+/** Where an instance of `run` asks to release its held output. */
+export const outputSocket = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
+  path.join(dataDir, FILES.local, "output.sock");
+
 /** The named pipes through which that node's clients send statements. */
 export const pipeDirectory = ({ dataDir }: Pick<DataDirectories, "dataDir">): string =>
   path.join(dataDir, FILES.local, "pipes");

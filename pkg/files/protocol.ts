@@ -1,5 +1,6 @@
 /** What the node's thread and the thread of the files say to each other. */
 
+import type { LeaseMemory, LentGrant } from "../replication/driver/read-lease.js";
 import type { LogLevel } from "../runtime/index.js";
 import type { FilesEntry } from "../sqlite/format/files.js";
 import type { FileSettings } from "./listed-paths.js";
@@ -19,6 +20,23 @@ export interface SendOptions {
   readonly isAwaited: boolean;
 }
 
+/** The held output of one instance. */
+export interface OutputSetup {
+  readonly token: string;
+  /** Of the leadership in which the instance starts. */
+  readonly term: number;
+  /** False below the format level of held output. */
+  readonly isHolding: boolean;
+  /** Of its `OutputState`. */
+  readonly memory: BigInt64Array;
+}
+
+/** The rest of the node's read lease, if it has one. */
+export interface Leadership {
+  readonly memory: LeaseMemory | undefined;
+  readonly lent: LentGrant | undefined;
+}
+
 export interface FilesHost {
   /** Resolves when the entry is committed, and this node's replica shows it. */
   send(entry: FilesEntry, bytes: Uint8Array, options: SendOptions): Promise<void>;
@@ -30,6 +48,8 @@ export interface FilesHost {
   restart(): void;
   /** Resolves when the replica is not being replaced. */
   whenReadable(): Promise<void>;
+  /** @returns undefined unless this node has served a `LEADER` read as the leader of that term */
+  confirmLeadership(term: number): Promise<Leadership | undefined>;
   report(status: MemberStatus): void;
   log(level: LogLevel, event: string, message: string): void;
 }

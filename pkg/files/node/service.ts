@@ -17,7 +17,7 @@ import type { Sender } from "../../sqlite/session/sender.js";
 import { hasSqliteHeader } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { FileSettings } from "../listed-paths.js";
-import type { MemberStatus, SendOptions } from "../protocol.js";
+import type { Leadership, MemberStatus, SendOptions } from "../protocol.js";
 import type { ListedFile, SetAsideEntry } from "../thread/listing.js";
 import { type FilesThread, startFilesThread } from "../thread/start-thread.js";
 import { type FilesStatus, problemsOf } from "./problems.js";
@@ -34,6 +34,8 @@ export interface FileServiceDeps {
   readonly sender: Sender;
   readonly floor: FloorGate;
   readonly logger: Logger;
+  /** For the links of held output; undefined if none is held. */
+  readonly socketFile: string | undefined;
 }
 
 /** One start of the application's command. */
@@ -93,6 +95,7 @@ export class FileService {
       async whenReadable() {
         while (machine.replacing !== undefined) await machine.replacing;
       },
+      confirmLeadership: (term) => this.#confirmLeadership(term).catch(() => undefined),
       report: (status) => this.#onStatus(status),
       log: (...line) => logger.log(...line),
     });
@@ -115,12 +118,12 @@ export class FileService {
     );
     const mark = `${FILES_VARIABLE}=${writerMark(settings.dataDir)}`;
     const setup = { ...settings, mark, replica: machine.file, reserveBytes: machine.reserveBytes };
-    await calls.call("open", [setup]).catch(async (error: unknown) => {
+    await calls.call("open", [setup, deps.socketFile]).catch(async (error: unknown) => {
       await stop();
       throw error;
     });
     sender.beforeCommit = () =>
-      service.#state.name === "publishing" ? calls.call("barrier", ["commit"]) : undefined;
+      service.#state.name === "publishing" ? calls.call("beforeCommit", []) : undefined;
     reportStateProblems(replicator, () => problemsOf(service.status, settings));
     return service;
   }
@@ -154,14 +157,9 @@ export class FileService {
     });
   }
 
-  /** Resolves when every earlier change is committed, and rejects if it cannot be. */
-  barrier(): Promise<void> {
-    return this.#thread.calls.call("barrier", ["response"]);
-  }
-
-  /** Sends the chunks of a file that is at rest, listed or not, so that the cut which finds it is quick. */
-  stage(file: string): Promise<void> {
-    return this.#thread.calls.call("stage", [file]);
+  /** For `OutputService`. */
+  get calls(): FilesThread["calls"] {
+    return this.#thread.calls;
   }
 
   onInstanceStarted(instance: FileInstance): void {
@@ -251,6 +249,15 @@ export class FileService {
 
   async #catchUp(): Promise<void> {
     await this.#deps.replicator.read("LEADER");
+  }
+
+  /** HO-2: a follower can serve the read too, but only at a position of a later term. */
+  async #confirmLeadership(term: number): Promise<Leadership | undefined> {
+    const { replicator } = this.#deps;
+    const position = await replicator.read("LEADER");
+    if (position.term > term || !replicator.isLeader()) return undefined;
+    const { readLease } = replicator;
+    return { memory: readLease?.memory, lent: readLease?.lend(systemClock.monotonicMs()) };
   }
 
   /** Runs a comparison. A later one ends it, and then decides the state. */

@@ -7,13 +7,7 @@ import { codeOf } from "../../runtime/node/system-error.js";
 import { repeatInBackground, systemTimers } from "../../runtime/node/time.js";
 import { afterBegunWrites } from "./begun-writes.js";
 import { OUTPUT_LIMITS } from "./limits.js";
-import {
-  encodeLine,
-  lineDecoder,
-  type NodeMessage,
-  OUTPUT_LINK_BYTE,
-  type ThreadMessage,
-} from "./protocol.js";
+import { encodeLine, lineDecoder, type NodeMessage, type ThreadMessage } from "./protocol.js";
 
 /** It must not call the application, which could use the link again. */
 export interface Waiter {
@@ -65,7 +59,7 @@ export class OutputLink {
     } catch (error) {
       this.#onLost(messageOf(error));
     }
-    this.#write(String.fromCharCode(OUTPUT_LINK_BYTE) + encodeLine(["hello", token]));
+    this.#write(encodeLine(["hello", token]));
   }
 
   /** @returns the ticket of a barrier that begins after this call */

@@ -1,10 +1,7 @@
 /** The link by which a thread of the instance asks its node to release output: lines of JSON. */
 
-/** Set in an instance that holds output, to the launch's token, a space and the node's socket. */
+/** Set in an instance that holds output, to the launch's token, a space and the links' socket. */
 export const OUTPUT_VARIABLE = "NORNIC_OUTPUT_LINK";
-
-/** The first byte of the link. The drivers and HTTP share the socket. */
-export const OUTPUT_LINK_BYTE = 1;
 
 export type ThreadMessage =
   | readonly [kind: "hello", token: string]

@@ -16,6 +16,7 @@ serveCalls(
     fail: (...args) => host.tell("fail", args),
     restart: () => host.tell("restart", []),
     whenReadable: () => host.call("whenReadable", []),
+    confirmLeadership: (...args) => host.call("confirmLeadership", args),
     report: (...args) => host.tell("report", args),
     log: (...args) => host.tell("log", args),
   }),

@@ -1,6 +1,9 @@
+import { type LocalListener, listenLocal } from "../../runtime/node/local-socket.js";
 import { sendSignal } from "../../runtime/node/processes.js";
-import type { FilesHost, FilesSetup } from "../protocol.js";
+import { ListedPaths } from "../listed-paths.js";
+import type { FilesHost, FilesSetup, OutputSetup } from "../protocol.js";
 import { FileMember } from "./member.js";
+import { OutputLinks } from "./output-links.js";
 import { Writers } from "./writers.js";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
@@ -9,13 +12,31 @@ export type FileHandlers = ReturnType<typeof fileHandlers>;
 export function fileHandlers(host: FilesHost) {
   let member: FileMember;
   let writers: Writers;
+  let paths: ListedPaths;
+  let listener: LocalListener | undefined;
+  /** That of the latest instance. */
+  let output: OutputLinks | undefined;
   return {
-    open(setup: FilesSetup): void {
+    /** @param socketFile - undefined if no output is held */
+    async open(setup: FilesSetup, socketFile: string | undefined): Promise<void> {
       writers = new Writers(setup.mark);
       // The last process may have been killed during a suspension, and `run --once` outlives it.
       for (const pid of writers.pids()) sendSignal(pid, "SIGCONT");
       member = new FileMember(setup, host, writers);
+      paths = new ListedPaths(setup);
+      if (socketFile === undefined) return;
+      listener = await listenLocal(socketFile, (socket) => {
+        socket.on("error", () => {});
+        if (output === undefined) socket.destroy();
+        else output.accept(socket);
+      });
     },
+    beginOutput(setup: OutputSetup): void {
+      output?.end();
+      output = new OutputLinks({ member, paths, host }, setup);
+    },
+    holdOutput: () => output?.startHolding(),
+    endOutput: (token: string) => (output?.token === token ? output.end() : undefined),
     newRoots: () => member.newRoots(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),
     markSeeded: (roots: readonly string[], term: number) => member.markSeeded(roots, term),
@@ -25,13 +46,16 @@ export function fileHandlers(host: FilesHost) {
     setInstance(pid: number | undefined): void {
       writers.instancePid = pid;
     },
-    barrier: (purpose: "commit" | "response") => member.barrier(purpose),
-    stage: (file: string) => member.stage(file),
+    beforeCommit: () => member.barrier("commit"),
     drain: (options: { readonly scans: boolean }) => member.drain(options),
     publish: (set: string, names: readonly string[]) => member.publish(set, names),
     status: () => member.status(),
     closeReplica: () => member.closeReplica(),
-    close: (hasInstance: boolean) => member.close(hasInstance),
+    close(hasInstance: boolean): void {
+      listener?.close();
+      output?.end();
+      member.close(hasInstance);
+    },
     list: () => member.list(),
     listSetAside: () => member.listSetAside(),
   };

@@ -15,6 +15,9 @@ export const systemClock: Clock = {
   wallMs: () => Date.now(),
 };
 
+/** A monotonic clock that all threads of the process share. */
+export const processMs = (): number => 1_000 * process.uptime();
+
 /** Node's timers. They are not unref'd, so a pending timer keeps the process alive. */
 export const systemTimers: Timers = {
   after(delayMs: number, run: () => void): Cancel {

@@ -1,10 +1,16 @@
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { problemsOf } from "../../../pkg/files/node/problems.js";
+import { encodeLine } from "../../../pkg/files/output/protocol.js";
+import { OutputLinks } from "../../../pkg/files/thread/output-links.js";
+import { OutputState } from "../../../pkg/files/thread/output-state.js";
+import { ReadLeaseGrantor } from "../../../pkg/replication/driver/read-lease.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
+import { connectLocal, listenLocal } from "../../../pkg/runtime/node/local-socket.js";
 import { withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
 import { requires } from "../../harness/prerequisites.js";
@@ -394,6 +400,49 @@ describe("a changed list", () => {
       expect([leader.setAside(), (await leader.member.status()).count]).toEqual([[], 3]);
     },
   );
+});
+
+it("HO-2 a borrowed lease releases output until it is revoked, and nothing does after the fence", async () => {
+  const { leader } = await pair();
+  let [leads, confirmations, received] = [true, 0, ""];
+  const grantor = new ReadLeaseGrantor({
+    isReadable: () => leads,
+    isLocallyReadable: () => true,
+    view: () => ({ term: 1, commitIndex: 1, lastIndex: 1 }),
+    applied: () => ({ term: 1, index: 1 }),
+  });
+  async function confirmLeadership() {
+    confirmations += 1;
+    if (!leads) return undefined;
+    return { memory: grantor.memory, lent: { grant: grantor.grant(), leftMs: 60_000 } };
+  }
+  const state = new OutputState();
+  const links = new OutputLinks(
+    { member: leader.member, host: { confirmLeadership } },
+    { token: "t", term: 1, isHolding: true, memory: state.memory },
+  );
+  onTestFinished((await listenLocal(leader.at("socket"), (one) => links.accept(one))).close);
+  const socket = await connectLocal(leader.at("socket"));
+  socket.on("data", (text) => {
+    received += text;
+  });
+  socket.write(encodeLine(["hello", "t"]) + encodeLine(["listening"]));
+  for (const ticket of [1, 2]) {
+    socket.write(encodeLine(["barrier", ticket]));
+    await once(socket, "data");
+  }
+  expect([confirmations, state.hasListener, state.waitedMs]).toEqual([1, true, 0]);
+  leads = false;
+  grantor.check();
+  socket.write(encodeLine(["barrier", 3]));
+  await until("it has asked twice more", async () => confirmations >= 3);
+  expect(state.waitedMs).toBeGreaterThan(0);
+  state.fence();
+  leads = true;
+  await until("the barrier has ended", async () => state.waitedMs === 0);
+  links.end();
+  await once(socket, "close");
+  expect(received).toBe(encodeLine(["barrier", 1, null]) + encodeLine(["barrier", 2, null]));
 });
 
 it("an idle member pauses while a command runs there", async () => {

@@ -1,6 +1,6 @@
 /** The files of the application that `run` supervises, beside its database. */
 
-import { localSocket } from "../../../data-dir/layout.js";
+import { outputSocket } from "../../../data-dir/layout.js";
 import { ListedPaths } from "../../../files/listed-paths.js";
 import { type OutputDeps, OutputService } from "../../../files/node/output-service.js";
 import type { FileInstance, FileService } from "../../../files/node/service.js";
@@ -19,7 +19,6 @@ import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
 import { refusalOfScript, scriptsOf } from "../entry-script.js";
-import type { HostedNode } from "./application-node.js";
 import { refuseListedGuards } from "./former-database.js";
 import { reportUnlistedFiles } from "./unlisted-files.js";
 
@@ -28,7 +27,6 @@ interface NodeDeps {
   readonly machine: SqliteMachine;
   /** The database is set up. */
   readonly ready: Promise<void>;
-  readonly outputLinks: HostedNode["outputLinks"];
 }
 
 /** The topic is a peer format. */
@@ -83,7 +81,7 @@ export class ApplicationFiles {
 
   /** @throws ReplicationError `INVALID` if another member has a listed path */
   static async open(
-    { node, machine, ready, outputLinks }: NodeDeps,
+    { node, machine, ready }: NodeDeps,
     { files: settings, config, isFilesAsync }: ApplicationSettings,
     logger: Logger,
     canList: boolean,
@@ -94,6 +92,7 @@ export class ApplicationFiles {
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
     const { FileService } = await import("../../../files/node/service.js");
     const { sender } = node.connectionDeps;
+    const socketFile = isFilesAsync ? undefined : outputSocket(config);
     const service = await FileService.open({
       settings,
       replicator,
@@ -101,24 +100,22 @@ export class ApplicationFiles {
       sender,
       floor: node.floor,
       logger,
+      socketFile,
     });
     ready.then(
       () => service.start(),
       () => {},
     );
     const files = new ApplicationFiles(replicator, unlisted, service);
-    if (isFilesAsync) return files;
+    if (socketFile === undefined) return files;
     files.#outputDeps = {
-      files: service,
-      paths: new ListedPaths(settings),
+      calls: service.calls,
       replicator,
-      socketFile: localSocket(config),
+      socketFile,
       hasLevel: () => machine.format().level >= CUTS_LEVEL,
     };
     reportStateProblems(replicator, () => files.#output?.problems() ?? []);
     reportUpgradeObstacle(replicator, () => files.#output?.upgradeObstacle());
-    outputLinks.accept = (socket) =>
-      files.#output ? files.#output.accept(socket) : socket.destroy();
     return files;
   }
 

@@ -6,7 +6,6 @@ import path from "node:path";
 import { deferred, once } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { localSocket, pipeDirectory } from "../../../data-dir/layout.js";
-import { OUTPUT_LINK_BYTE } from "../../../files/output/protocol.js";
 import { reportApplication } from "../../../replication/client/application-status.js";
 import { listenLocal } from "../../../runtime/node/local-socket.js";
 import { systemRandom } from "../../../runtime/node/random.js";
@@ -44,8 +43,6 @@ export interface HostedNode {
   readonly ready: Promise<void>;
   /** Called when an import has replaced the database. */
   readonly importListeners: Set<() => void>;
-  /** Takes the connections by which an instance asks to release its output. */
-  readonly outputLinks: { accept(socket: Socket): void };
   /** Disconnects the clients, and then closes the node. */
   close(): Promise<void>;
 }
@@ -70,8 +67,7 @@ export function hostApplicationNode(
     beforeUnlock,
     async onCreated(node, machine) {
       for (const line of warnings) logger.log(...line);
-      const outputLinks = { accept: (socket: Socket) => socket.destroy() };
-      const parts = { node, machine, started, localAdmin, beforeUnlock, outputLinks };
+      const parts = { node, machine, started, localAdmin, beforeUnlock };
       hosted.resolve(await serve({ ...settings, ...options, ...parts }));
     },
   });
@@ -85,7 +81,6 @@ interface ServeDeps extends NodeSettings, HostOptions {
   readonly started: Promise<unknown>;
   readonly localAdmin: LocalAdmin;
   readonly beforeUnlock: Set<() => void>;
-  readonly outputLinks: HostedNode["outputLinks"];
 }
 
 async function serve(deps: ServeDeps): Promise<HostedNode> {
@@ -141,14 +136,13 @@ async function serve(deps: ServeDeps): Promise<HostedNode> {
     started,
     ready,
     close,
-    outputLinks: deps.outputLinks,
     importListeners: machine.importListeners,
   };
 }
 
 /** @returns undefined if the volume has no sockets. Without `run`, the node then serves one thread. */
 async function openEndpoint(
-  { config, logger, isSupervised, localAdmin, outputLinks }: ServeDeps,
+  { config, logger, isSupervised, localAdmin }: ServeDeps,
   onClient: (socket: Socket) => void,
 ): Promise<{ readonly status: ReadStatus; refuseClients(): void; close(): void } | undefined> {
   const file = localSocket(config);
@@ -159,7 +153,6 @@ async function openEndpoint(
     socket.on("error", () => {}).on("close", () => sockets.delete(socket));
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
-      if (first[0] === OUTPUT_LINK_BYTE) return outputLinks.accept(socket);
       if (first[0] !== 0) return void localAdmin.accept(socket);
       if (!servesClients) return void socket.destroy();
       onClient(socket);

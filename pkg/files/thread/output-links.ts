@@ -1,0 +1,139 @@
+/** Decides when the threads of an instance may release their output. */
+
+import type { Socket } from "node:net";
+import path from "node:path";
+import { messageOf } from "../../base/message-of.js";
+import { ReadLease } from "../../replication/driver/read-lease.js";
+import { delay } from "../../runtime/index.js";
+import { canonicalPath } from "../../runtime/node/canonical-path.js";
+import { processMs, systemClock, systemTimers } from "../../runtime/node/time.js";
+import type { ListedPaths } from "../listed-paths.js";
+import { OUTPUT_LIMITS } from "../output/limits.js";
+import {
+  encodeLine,
+  lineDecoder,
+  type NodeMessage,
+  type ThreadMessage,
+} from "../output/protocol.js";
+import type { FilesHost, OutputSetup } from "../protocol.js";
+import type { FileMember } from "./member.js";
+import { OutputState } from "./output-state.js";
+
+export interface OutputLinksDeps {
+  readonly member: Pick<FileMember, "barrier" | "stage">;
+  readonly paths: ListedPaths;
+  readonly host: Pick<FilesHost, "confirmLeadership">;
+}
+
+/** The links of one instance. They end in this thread, so that a response wakes no other one. */
+export class OutputLinks {
+  readonly token: string;
+  readonly #deps: OutputLinksDeps;
+  readonly #term: number;
+  readonly #state: OutputState;
+  readonly #links = new Set<Socket>();
+  readonly #listeners = new Set<Socket>();
+  /** The barriers without a response, oldest first. */
+  readonly #waits = new Set<{ readonly sinceMs: number }>();
+  #isHolding: boolean;
+  #lease: ReadLease | undefined;
+
+  constructor(deps: OutputLinksDeps, { token, term, isHolding, memory }: OutputSetup) {
+    this.token = token;
+    this.#deps = deps;
+    this.#term = term;
+    this.#isHolding = isHolding;
+    this.#state = new OutputState(memory);
+  }
+
+  accept(socket: Socket): void {
+    const decode = lineDecoder<ThreadMessage>((message) => this.#onMessage(socket, message));
+    socket.on("close", () => {
+      this.#links.delete(socket);
+      this.#listeners.delete(socket);
+      this.#state.publishListeners(this.#listeners.size);
+    });
+    socket.setEncoding("utf8").on("data", (text: string) => {
+      try {
+        decode(text);
+      } catch {
+        socket.destroy();
+      }
+    });
+  }
+
+  startHolding(): void {
+    this.#isHolding = true;
+    for (const socket of this.#links) this.#send(socket, ["holds", true]);
+  }
+
+  end(): void {
+    this.#state.fence();
+    for (const socket of this.#links) socket.destroy();
+  }
+
+  #onMessage(socket: Socket, message: ThreadMessage): void {
+    if (!this.#links.has(socket)) {
+      if (this.#state.isFenced || message[1] !== this.token)
+        throw new Error("its instance has ended");
+      this.#links.add(socket);
+      if (!this.#isHolding) this.#send(socket, ["holds", false]);
+    } else if (message[0] === "listening")
+      this.#state.publishListeners(this.#listeners.add(socket).size);
+    else if (message[0] === "barrier") void this.#pass(socket, message[1]);
+    else if (message[0] === "stage") {
+      const respond = (): void => this.#send(socket, ["stage", message[1]]);
+      this.#stage(message[2], message[3]).then(respond, respond);
+    }
+  }
+
+  async #pass(socket: Socket, ticket: number): Promise<void> {
+    if (!this.#isHolding) return this.#send(socket, ["barrier", ticket, null]);
+    const wait = { sinceMs: processMs() };
+    this.#waits.add(wait);
+    this.#publishWait();
+    try {
+      await this.#deps.member.barrier("response");
+      // If the leadership does not return, the supervisor ends the instance.
+      while (!socket.destroyed && !this.#hasLease && !(await this.#confirmLeadership()))
+        await delay(systemTimers, OUTPUT_LIMITS.pollMs);
+      this.#send(socket, ["barrier", ticket, null]);
+    } catch (error) {
+      this.#send(socket, ["barrier", ticket, messageOf(error)]);
+    } finally {
+      this.#waits.delete(wait);
+      this.#publishWait();
+    }
+  }
+
+  #publishWait(): void {
+    const [oldest] = this.#waits;
+    this.#state.publishWait(oldest?.sinceMs);
+  }
+
+  /** HO-2: the check by which the node's thread passes a `LEADER` read without a message. */
+  get #hasLease(): boolean {
+    const position = this.#lease?.leaderPosition(systemClock.monotonicMs(), false);
+    return position !== undefined && position.term <= this.#term;
+  }
+
+  async #confirmLeadership(): Promise<boolean> {
+    const sentMs = systemClock.monotonicMs();
+    const confirmed = await this.#deps.host.confirmLeadership(this.#term);
+    const { memory, lent } = confirmed ?? {};
+    this.#lease = memory && new ReadLease(memory);
+    if (lent !== undefined) this.#lease?.accept(lent.grant, "LEADER", sentMs, lent.leftMs);
+    return confirmed !== undefined;
+  }
+
+  async #stage(file: string, destination: string): Promise<void> {
+    const { member, paths } = this.#deps;
+    const target = path.join(canonicalPath(path.dirname(destination)), path.basename(destination));
+    if (paths.isListed(target) && !paths.isLeftOut(target)) await member.stage(canonicalPath(file));
+  }
+
+  /** HO-2: the fence takes effect before its message has reached this thread. */
+  #send(socket: Socket, message: NodeMessage): void {
+    if (socket.writable && !this.#state.isFenced) socket.write(encodeLine(message));
+  }
+}
