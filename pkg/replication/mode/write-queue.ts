@@ -10,7 +10,7 @@ export interface WriteCondition {
   reason(): string | ReplicationError;
   /** By default, internal entries bypass the condition. */
   appliesTo?(write: Write): boolean;
-  /** The longest wait, if the write's deadline is later. */
+  /** The longest wait, if the write's deadline is later and this node would not retry it. */
   readonly holdMs?: number;
   /** Called when a write begins to wait, and not again before `end`, even if the write times out. */
   onHold?(end: (refusal?: ReplicationError) => void): void;
@@ -29,6 +29,12 @@ interface Stage {
 
 const isCommand = ({ kind }: Write): boolean => kind === undefined;
 const isForwarded = (write: Write): boolean => isCommand(write) && write.call === undefined;
+/** DR-40: this node would retry such a write until its deadline, and later ones could pass it. */
+const isRetriedHere = ({ call, durability, routing }: Write): boolean =>
+  call !== undefined &&
+  durability === undefined &&
+  routing?.ordering !== "write lock" &&
+  !routing?.isDefaultTimeout;
 
 /**
  * DR-51: the writes that a leader holds back. They pass the conditions one after another, in call
@@ -110,7 +116,8 @@ export class WriteQueue {
     const others: Write[] = [];
     for (const write of writes) {
       if (appliesTo(write)) {
-        const untilMs = Math.min(limitMs, write.deadlineMs ?? limitMs);
+        const { deadlineMs = limitMs } = write;
+        const untilMs = isRetriedHere(write) ? deadlineMs : Math.min(limitMs, deadlineMs);
         stage.held.push({ write, untilMs });
         this.size += 1;
         this.#dueMs = Math.min(this.#dueMs, untilMs);

@@ -28,6 +28,15 @@ it.for(MODES)(
   },
 );
 
+it(
+  "DR-40 a primary keeps the order of writes that outwait its standby",
+  requires("history"),
+  async () => {
+    const options = { retries: true, previous: await importPrevious() };
+    expect((await runSeed("ha_standby", 146, options)).violations).toEqual([]);
+  },
+);
+
 it("the upgrade exposes attempts that ignore the rounds", requires("history"), async () => {
   const spy = vi.spyOn(Deduplicator.prototype, "findApplied");
   onTestFinished(() => spy.mockRestore());
