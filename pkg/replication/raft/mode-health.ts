@@ -7,7 +7,7 @@ import type { ModeHealth } from "../mode/mode.js";
 import { byCommand, type HealthProblem, type Remedy } from "../problem.js";
 import type { ReplicaPosition } from "../progress/index.js";
 import type { ReplicatorEvent } from "../replicator.js";
-import { type Membership, memberIds } from "./core/membership.js";
+import { findVoter, type Membership, memberIds } from "./core/membership.js";
 import type { RaftState } from "./core/state.js";
 import { isBootstrapLog } from "./core/turn.js";
 import { NOT_ADDED, type RaftView, REMOVED } from "./core/view.js";
@@ -191,9 +191,10 @@ function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
     });
 }
 
-function roleOf({ committedVoters, leaderId }: RaftView, id: NodeId): string {
+function roleOf({ committedVoters, membership, leaderId }: RaftView, id: NodeId): string {
   if (id === leaderId) return "leader";
-  return committedVoters.includes(id) ? "follower" : "learner";
+  // A new leader may not know yet that the demotion in its log is committed.
+  return committedVoters.includes(id) && findVoter(membership, id) ? "follower" : "learner";
 }
 
 export function replicaPosition(state: RaftState, view: RaftView): ReplicaPosition {

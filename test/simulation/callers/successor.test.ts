@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
 import { repeated, runsOf } from "../../support/lane-sampling.js";
 import type { Member } from "../slowness/deployment.js";
 import type { Layout } from "../slowness/layout.js";
@@ -67,3 +68,18 @@ describe.each(repeated(LAYOUTS.slice(0, 2), LAYOUTS))("$mode", (layout) => {
         expect((await replicator.health()).term).toBe(term + 1);
     }));
 });
+
+it("the successor of a demoted leader lists it as a learner from its election on", () =>
+  runScenario(LAYOUTS[0] as Layout, 1, async ({ deployment, leader, followers }) => {
+    const demoted = (leader.replicator as RaftReplicator).demoteVoter(leader.name);
+    let successor: Member | undefined;
+    while (successor === undefined) {
+      await deployment.sleep(1);
+      for (const one of followers)
+        if ((await one.replicator.health()).role === "leader") successor = one;
+    }
+    expect(await (successor.replicator as RaftReplicator).members()).toContainEqual(
+      expect.objectContaining({ id: leader.name, role: "learner" }),
+    );
+    await demoted;
+  }));
