@@ -539,7 +539,7 @@ export class Replica {
     void this.#discardIncoming();
     this.#incoming = snapshot;
     this.#arrival?.resolve();
-    this.#discardIncomingIfStalled();
+    this.#discardIncomingIfUseless();
     return true;
   }
 
@@ -550,14 +550,21 @@ export class Replica {
     return wasWaiting;
   }
 
-  /** A waiting snapshot blocks other transfers, and this node may need one to reach the marker. */
-  #discardIncomingIfStalled(): void {
+  /**
+   * A waiting snapshot blocks other transfers, and this node may need one to reach the marker. The
+   * snapshot of an interrupted full sync has no marker, so apply passes its index.
+   */
+  #discardIncomingIfUseless(idleMs = 0): void {
     const { host, timers } = this.#deps;
+    const { transferPollMs, idleMsMax } = VERIFY_LIMITS;
     const applied = host.applied();
     this.#cancelDiscard?.();
-    this.#cancelDiscard = timers.after(VERIFY_LIMITS.idleMsMax, () => {
-      if (host.applied() === applied) void this.#discardIncoming();
-      else if (this.#incoming !== undefined) this.#discardIncomingIfStalled();
+    this.#cancelDiscard = timers.after(transferPollMs, () => {
+      if (this.#incoming === undefined) return;
+      const stalledMs = host.applied() === applied ? idleMs + transferPollMs : 0;
+      const isPassed = host.applied() >= this.#incoming.index;
+      if (isPassed || stalledMs >= idleMsMax) void this.#discardIncoming();
+      else this.#discardIncomingIfUseless(stalledMs);
     });
   }
 
@@ -614,6 +621,8 @@ export class Replica {
         host.ask(source, index, { kind: "snapshot" }, VERIFY_LIMITS.reachMsMax),
       );
       misses = reply?.status === "ready" && reply.result ? 0 : misses + 1;
+      // The source cannot send its snapshot while another one waits here.
+      if (misses === 0 && this.#incoming?.index !== index) await this.#discardIncoming();
     }
   }
 
