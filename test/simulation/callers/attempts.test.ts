@@ -7,6 +7,7 @@ import { requires } from "../../harness/prerequisites.js";
 import { runsOf } from "../../support/lane-sampling.js";
 import { startRaft, startStandalone } from "../failover/deployments.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { Member } from "../slowness/deployment.js";
 import { runSeed } from "./run.js";
 import { importPrevious } from "./upgrade.js";
 
@@ -28,12 +29,39 @@ it.for(MODES)(
   },
 );
 
-it(
-  "DR-40 a primary keeps the order of writes that outwait its standby",
+it.for([
+  ["DR-40 a primary keeps the order of writes that outwait its standby", "ha_standby", 146],
+  ["a round outlives the refusal that an async failover loses", "ha_standby", 314],
+  ["a standby restarts right after a full sync", "ha_standby", 72],
+  ["a write of the previous release outwaits a read", "raft", 368],
+  ["the previous release succeeds a demoted leader", "raft", 332],
+] as const)("%s", requires("history"), async ([, mode, seed]) => {
+  const options = { retries: true, previous: await importPrevious() };
+  expect((await runSeed(mode, seed, options)).violations).toEqual([]);
+});
+
+it("a write times out in a stall before it is sent", async () => {
+  expect((await runSeed("standalone", 209, { retries: true })).violations).toEqual([]);
+});
+
+it.for([
+  ["waits at its marker", 258],
+  ["has yet to request one", 572],
+] as const)(
+  "VF-14 the snapshot of an interrupted full sync delays no replacement of a standby that %s",
   requires("history"),
-  async () => {
+  async ([, seed]) => {
+    const { start } = Member.prototype;
+    const spy = vi.spyOn(Member.prototype, "start");
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: Member) {
+      this.snapshot = undefined;
+      return start.call(this);
+    });
     const options = { retries: true, previous: await importPrevious() };
-    expect((await runSeed("ha_standby", 146, options)).violations).toEqual([]);
+    expect((await runSeed("ha_standby", seed, options)).violations).toEqual([
+      { invariant: "error", detail: expect.stringContaining("A replica differs") },
+    ]);
   },
 );
 

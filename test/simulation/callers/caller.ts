@@ -7,6 +7,8 @@ export interface Outcome<Value> {
   readonly error?: ReplicationError;
   readonly elapsedMs: number;
   readonly isOnStoppingNode: boolean;
+  /** Whether the call ended at the moment when its process resumed from a stall. */
+  readonly endsWithStall: boolean;
 }
 
 /** A write, and a read that began at the same time. */
@@ -81,6 +83,7 @@ export class Caller {
       ...result,
       elapsedMs: time.monotonicMs() - call.startMs,
       isOnStoppingNode: this.member.isRestarting,
+      endsWithStall: time.monotonicMs() - this.member.resumedAtMs < 1,
     };
   }
 }

@@ -20,12 +20,15 @@ export const MACHINE_FAULTS: Faults = {
     await hold(deployment.random.pick([100, 2_000]));
     await host.start();
   },
-  stalls: async ({ deployment: { random }, host, hold }) => {
+  stalls: async ({ deployment: { random, time }, host, hold }) => {
     for (let count = random.between(1, 3); count > 0; count -= 1) {
       if (host instanceof Member) host.isSuspended = true;
       host.system?.clock.pause();
       await hold(random.pick([150, 600]));
-      if (host instanceof Member) host.isSuspended = false;
+      if (host instanceof Member) {
+        host.isSuspended = false;
+        host.resumedAtMs = time.monotonicMs();
+      }
       host.system?.clock.resume();
       await hold(random.between(10, 200));
     }

@@ -1,5 +1,7 @@
 import type { Position } from "../../../pkg/base/index.js";
+import { roundId } from "../../../pkg/replication/attempt.js";
 import { Attempts } from "../../../pkg/replication/client/attempts.js";
+import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.js";
 import type { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
 import type { Command, ReplicationError } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
@@ -118,6 +120,25 @@ export class Retrier {
     );
   }
 
+  /** The request ids of the entries that a failover has lost. */
+  async #lostIds(): Promise<ReadonlySet<string | undefined>> {
+    const lost = new Set<string | undefined>();
+    for (const member of this.#deployment.members) {
+      const replicator = member.replicator as HaStandbyReplicator;
+      for (const { id } of await replicator.listSalvage())
+        for (const { requestId } of (await replicator.readSalvage(id)).writes) lost.add(requestId);
+    }
+    return lost;
+  }
+
+  /** Below level 14, only the refusal of `id` ties the round `id~2` to its request. */
+  #followsLostRefusal({ data }: Command, lost: ReadonlySet<string | undefined>): boolean {
+    const [id = "", last = "1"] = this.#sent.get(data)?.requestId?.split("~") ?? [];
+    for (let round = 1; round < Number(last); round += 1)
+      if (lost.has(roundId(id, round))) return true;
+    return false;
+  }
+
   /** CL-8: a request is applied at most once, and never by an attempt that was refused. */
   async check(): Promise<void> {
     const deployment = this.#deployment;
@@ -128,15 +149,17 @@ export class Retrier {
       member: members[0] as Member,
       attempts: attempts.map((attempt) => ({ ...attempt })),
     }));
+    const lost = mayLoseWrites ? await this.#lostIds() : new Set<string>();
     const positions = new Map<Member, Position>();
     for (const { member, attempts } of requests) {
       const { replicator, storage } = member;
       const position = positions.get(member) ?? (await replicator.read("QUORUM"));
       positions.set(member, position);
       let count = 0;
-      for (const { id, outcome = "" } of attempts) {
+      for (const { id, command, outcome = "" } of attempts) {
         const isApplied = (await storage.getNode(id, position)) !== undefined;
-        if (isApplied && ++count > 1) violate(`${id} has applied its request again`);
+        const isCounted = isApplied && !this.#followsLostRefusal(command, lost);
+        if (isCounted && ++count > 1) violate(`${id} has applied its request again`);
         if (mayLoseWrites) continue;
         if (!isApplied && /^(ok|replayed)$/.test(outcome))
           violate(`${id} is acknowledged but lost`);

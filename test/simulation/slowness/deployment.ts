@@ -8,6 +8,7 @@ import { type SeededRandom, SimNetwork, VirtualTime } from "../../support/index.
 import { SimNode } from "../../support/sim-node.js";
 import { openRegionStore, type Store } from "../accidents/stores.js";
 import { ApplicationThread } from "../support/application-thread.js";
+import { streamOf } from "../support/surviving-storage.js";
 import { withoutSyncs } from "../support/without-syncs.js";
 import type { Layout } from "./layout.js";
 import * as current from "./release.js";
@@ -33,7 +34,10 @@ export type Trace = (line: string) => void;
 const REMEMBERED_REQUESTS = 4_000;
 const CHECK_LIMITS = { checkTimeoutMs: 1_000 };
 
-/** A node with data. A region's store survives every crash; the others are rebuilt from the log. */
+/**
+ * A node with data. A region's store survives every crash; the others are rebuilt from their last
+ * snapshot and the log.
+ */
 export class Member extends SimNode {
   readonly group: readonly string[];
   readonly #deployment: Deployment;
@@ -42,7 +46,11 @@ export class Member extends SimNode {
   replicator!: ReplicatorClient;
   /** Exists if the layout has threads. */
   thread!: ApplicationThread;
+  /** The chunks of the last snapshot that the memory store has restored. */
+  snapshot: readonly Uint8Array[] | undefined;
   isSuspended = false;
+  /** When the last stall ended. */
+  resumedAtMs = -Infinity;
   /** True from a planned stop until the node is ready again. Its application makes no calls. */
   isRestarting = false;
   onStarted: (() => void) | undefined;
@@ -68,9 +76,14 @@ export class Member extends SimNode {
   async start(): Promise<void> {
     const { layout, time, random, trace, listeners } = this.#deployment;
     const { configOf, LEVEL_NEWEST, MemoryStorage, SimNode } = this.release;
+    trace?.(`START ${this.name} with format levels up to ${LEVEL_NEWEST}`);
     const clock = time.clock({ ratePpm: random.between(-20_000, 20_000) });
     this.spawn({ clock });
     this.storage = (this.regionStore?.storage as Storage) ?? new MemoryStorage(REMEMBERED_REQUESTS);
+    if (!this.regionStore) {
+      if (this.snapshot) await this.storage.restore(streamOf(this.snapshot));
+      this.#keepSnapshots();
+    }
     const store = this.regionStore ? withoutSyncs(this.storage, LEVEL_NEWEST) : this.storage;
     if (layout.hasThreads) this.thread = new ApplicationThread(store, clock);
     const machine = this.thread ?? store;
@@ -89,6 +102,18 @@ export class Member extends SimNode {
     });
     await this.replicator.start();
     this.onStarted?.();
+  }
+
+  /** A restore is durable, because the node then discards the log before it. */
+  #keepSnapshots(): void {
+    const restore = this.storage.restore.bind(this.storage);
+    this.storage.restore = async (chunks) => {
+      const snapshot: Uint8Array[] = [];
+      for await (const chunk of chunks) snapshot.push(chunk);
+      const position = await restore(streamOf(snapshot));
+      this.snapshot = snapshot;
+      return position;
+    };
   }
 
   /** The verdict of `/readyz`. */

@@ -144,6 +144,6 @@ export class SurvivingStorage implements StateMachine {
   }
 }
 
-async function* streamOf(snapshot: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
+export async function* streamOf(snapshot: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
   yield* snapshot;
 }
