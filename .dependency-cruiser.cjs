@@ -29,7 +29,7 @@ function folderRule([folder, row]) {
 }
 
 const sharedWithConsole = [
-  "^pkg/base/(bytes-text|caption|related-conflicts|printable|redact-passwords|shell)\\.ts$",
+  "^pkg/base/(bytes-text|caption|related-conflicts|printable|redact-passwords|shell|string-builder)\\.ts$",
   "^pkg/database/transfer/(quoting|csv/spreadsheet|script/(cypher-splitter|shell-commands))\\.ts$",
 ];
 

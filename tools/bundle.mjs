@@ -126,6 +126,7 @@ export async function bundle(root) {
     ),
   );
   wrapDynamicImports(root, published.metafile);
+  dropMemberComments(root, published.metafile);
   writeFileSync(path.join(dist, "lib", TRACED_FILE), tracedText(ON_DEMAND));
   const others = await Promise.all([
     buildCommonJs(dist, root),
@@ -151,6 +152,14 @@ function wrapDynamicImports(root, { outputs }) {
       .replace(/\bimport\(\s*"\.\/[^"]+"\s*\)/g, "importInTurn(()=>$&)")
       .replace(BANNER, '$& import { importInTurn } from "./import-in-turn.js";');
     writeFileSync(path.join(root, file), text);
+  }
+}
+
+/** esbuild keeps the comments of members, which the declarations have too. No line moves. */
+function dropMemberComments(root, { outputs }) {
+  for (const file of Object.keys(outputs).filter((one) => one.endsWith(".js"))) {
+    const text = readFileSync(path.join(root, file), "utf8");
+    writeFileSync(path.join(root, file), text.replace(/^ +\/\*\* (?:(?!\*\/).)*\*\/$/gm, ""));
   }
 }
 

@@ -19,7 +19,7 @@ import {
   warnOfUnused,
 } from "../../wiring/settings/config-sources.js";
 import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.js";
-import type { ResolverOption } from "../wiring/resolver-option.js";
+import type { ResolverOption } from "../service/resolver-option.js";
 import { Graph } from "./graph.js";
 
 export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions, ResolverOption {

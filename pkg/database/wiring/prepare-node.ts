@@ -3,10 +3,10 @@ import { type Logger, silentLogger } from "../../runtime/index.js";
 import type { SqliteStorage } from "../../storage/index.js";
 import type { NodeOptions } from "../../wiring/create-replicator.js";
 import { openNode, type Replica, withReplica } from "../../wiring/open-node.js";
+import type { ResolverOption } from "../service/resolver-option.js";
 import { GRAPH_KIND } from "./graph-kind.js";
 import { openStorage } from "./open-storage.js";
 import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
-import type { ResolverOption } from "./resolver-option.js";
 
 export interface PrepareNodeOptions extends NodeOptions, ResolverOption {
   readonly listeners?: PreflightOptions["listeners"];

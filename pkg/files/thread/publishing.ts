@@ -7,7 +7,7 @@ import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay } from "../../runtime/index.js";
 import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.js";
 import { isRegular, nameOf } from "../../sqlite/format/files.js";
-import { type Cut, unitOf } from "../core/cut.js";
+import type { Cut } from "../core/cut.js";
 import { FileImage } from "../disk/file-image.js";
 import { stampOf, statOf } from "../disk/read-disk.js";
 import { belongsToDatabase } from "../disk/side-files.js";
@@ -322,8 +322,8 @@ export class Publishing {
       const { kind, at, inode } = reading;
       if (kind === "failed" || held.has(reading)) changes.pending.delete(file);
       if (held.has(reading)) faults.delete(file);
-      if (kind === "read" ? held.has(reading) : kind === "failed" || !restless.has(unitOf(file)))
-        continue;
+      const isRestless = kind === "deferred" && restless.has(file);
+      if (kind === "read" ? held.has(reading) : !isRestless) continue;
       const cause =
         kind === "read"
           ? "its former content was renamed to a path that is not replicated"

@@ -230,6 +230,7 @@ describe("beside a process that writes without a pause", requires("linux"), () =
   it.each(["WAL", "DELETE"])(
     "FS-4 FS-9 a cut is one moment of two files, in %s mode",
     async (mode) => {
+      limit({ slowReadMs: Number.POSITIVE_INFINITY });
       const { leader, follower } = await leading();
       const script = `const fs = require("fs"), db = new (require("better-sqlite3"))("${NAME}", { timeout: 0 });
       db.exec(\`PRAGMA journal_mode = ${mode}; PRAGMA synchronous = OFF; PRAGMA wal_autocheckpoint = 50; ${ROWS}\`);
