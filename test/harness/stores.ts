@@ -90,7 +90,7 @@ export class Stores {
     const files = { "stores.cjs": readFileSync(SOURCE, "utf8") };
     const machines = environments.map((env) => new Machine(env, files));
     for (const machine of machines)
-      for (const name of ["libsql"])
+      for (const name of ["libsql", "classic-level"])
         symlinkSync(path.join(ROOT, "node_modules", name), machine.at(`node_modules/${name}`));
     return new Stores(styles, machines);
   }

@@ -31,6 +31,7 @@ const STYLES = {
   rollback: { open: sqlite, pragmas: ROLLBACK },
   "rollback, exclusive": { open: sqlite, pragmas: EXCLUSIVE + ROLLBACK },
   "rollback, encrypted": { open: sqlite, pragmas: ROLLBACK, encryptionKey: "a key" },
+  LevelDB: { open: levelDb },
   "replaced file": { open: replacedFile },
   "rotated log": { open: rotatedLog },
   "index and photos": { open: indexedFiles },
@@ -98,6 +99,33 @@ function dieInCommit(name) {
     if (signal === null) fail(name, `the second writer exited with ${code}`);
     else setTimeout(dieInCommit, 15 * PAUSE_MS_MAX, name);
   });
+}
+
+async function levelDb(directory) {
+  const { ClassicLevel } = require("classic-level");
+  // A small buffer causes frequent compactions, which replace several files.
+  const db = new ClassicLevel(directory, { valueEncoding: "json", writeBufferSize: 65_536 });
+  const put = (key, value) => ({ type: "put", key: `${key}`, value });
+  const account = (id, balance) => put(id, { balance, note: randomBytes(1_000).toString("hex") });
+  const ids = Array.from({ length: ACCOUNTS / 10 }, (_, id) => id);
+  if ((await db.keys({ limit: 1 }).all()).length === 0)
+    await db.batch([put("serial", 0), ...ids.map((id) => account(id, 0))]);
+  const stored = Object.fromEntries(await db.iterator().all());
+  const balances = ids.map((id) => stored[id].balance);
+  assert.equal(
+    balances.reduce((sum, balance) => sum + balance),
+    0,
+  );
+  const add = (id, amount) => {
+    balances[id] += amount;
+    return account(id, balances[id]);
+  };
+  const write = async (serial) => {
+    const [from, to] = [randomInt(ids.length), randomInt(ids.length)];
+    await db.batch([add(from, -1), add(to, 1), put("serial", serial)]);
+    return serial;
+  };
+  return [stored.serial, write];
 }
 
 /** Replaces a file with its hash, the serial number and random bytes. */

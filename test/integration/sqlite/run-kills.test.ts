@@ -22,6 +22,7 @@ const STYLES = [
   "rollback",
   "rollback, exclusive",
   "rollback, encrypted",
+  "LevelDB",
   "replaced file",
   "rotated log",
   "index and photos",
