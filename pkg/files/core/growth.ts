@@ -9,7 +9,7 @@ export interface Amount {
 export interface Growth extends Amount {
   /** It was past a limit before, and so is the first to stay out. */
   readonly isExcused: boolean;
-  isDatabase(): boolean;
+  isDatabase(path: string): boolean;
 }
 
 /**
@@ -27,7 +27,7 @@ export function pastLimits(
       all.reduce((total, [, one]) => total + one[limit], 0);
     const all = [...growths].filter(([path]) => !refused.has(path));
     if (sum(all) <= Math.max(room[limit], 0)) continue;
-    const plain = all.filter(([, one]) => !one.isDatabase());
+    const plain = all.filter(([path, one]) => !one.isDatabase(path));
     let excess = Math.min(sum(all) - room[limit], sum(plain));
     plain.sort(([, a], [, b]) => Number(b.isExcused) - Number(a.isExcused) || b.bytes - a.bytes);
     for (const [path, one] of plain) {

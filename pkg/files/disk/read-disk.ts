@@ -65,13 +65,15 @@ export interface Stamp {
   readonly changedMs: number;
 }
 
+const NO_STAMP: Stamp = { text: "none", changedMs: 0 };
+
 export function stampOf(file: string, stats: Stats | undefined): Stamp {
-  if (stats === undefined) return { text: "none", changedMs: 0 };
+  if (stats === undefined) return NO_STAMP;
   if (stats.isDirectory()) return { text: `directory ${stats.mode}`, changedMs: 0 };
   const wal = isPaged(stats) ? statOf(`${file}-wal`) : undefined;
   const all = wal?.size ? [stats, wal] : [stats];
   // SQLite's open of a WAL file as root changes its ctime.
   const parts = all.map(({ size, ino, mtimeMs }) => `${size} ${ino} ${mtimeMs}`);
   const changedMs = Math.max(...all.map(({ mtimeMs }) => mtimeMs));
-  return { text: `${parts.join()} ${stats.ctimeMs}`, changedMs };
+  return { text: [parts.join(), stats.ctimeMs].join(" "), changedMs };
 }

@@ -152,7 +152,7 @@ export class Changes {
     const top = directories.placeAt(file);
     if (top === undefined) return;
     const below = [...replica.files.pathsBelow(top), ...record.pathsBelow(top)];
-    const unseen = new Set(below.map((one) => path.join(top.listed.absolute, one)));
+    const unseen = new Set(below.filter(Boolean).map((one) => joined(top.listed.absolute, one)));
     const known = new Set<string>();
     const stack = [file];
     let count = 0;
@@ -204,7 +204,7 @@ export class Changes {
       if (!this.#watch(at, file, stats)) return [];
       const names = readdirSync(file);
       for (const name of names) removeIfAbandoned(file, name);
-      return names.map((name) => path.join(file, name));
+      return names.map((name) => joined(file, name));
     }
     this.#setWatched(at, true);
     // The events of a mounted file reach no directory.
@@ -238,6 +238,10 @@ export class Changes {
     faults.set(`${at.file}\0`, { kind: "unwatched", path: nameOf(at), cause: WATCH_LIMIT });
   }
 }
+
+/** One flat string. The result of `path.join` keeps its parts alive, and there may be 200,000. */
+const joined = (directory: string, relative: string): string =>
+  [directory.replace(/\/$/, ""), relative].join("/");
 
 function isBelow(file: string, tops: ReadonlySet<string>): boolean {
   for (let end = file.lastIndexOf("/"); end > 0; end = file.lastIndexOf("/", end - 1))

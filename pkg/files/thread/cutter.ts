@@ -1,7 +1,9 @@
 /** Performs the steps of a cut, and logs what it holds. */
 
+import { getHeapStatistics } from "node:v8";
 import { invariant } from "../../base/index.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { collectThisThread } from "../../runtime/node/garbage-collection.js";
 import { nextTurn, systemClock } from "../../runtime/node/time.js";
 import type { LoggedFile } from "../../sqlite/file/file-tables.js";
 import {
@@ -27,6 +29,8 @@ import type { Stager } from "./stager.js";
 /** A round of reading that takes longer is repeated beside the instance. */
 const LONG_ROUND_MS = 50;
 const WORK_MS_PER_PAUSE = 5;
+const LARGE_CUT_PATHS = 5_000;
+const GARBAGE_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface CutRequest extends Pick<ReadContext, "waitedMs"> {
   readonly pending: Iterable<string>;
@@ -60,6 +64,8 @@ export class Cutter {
   readonly #sending: Sending;
   readonly #stager: Stager | undefined;
   readonly #knownBlocks: KnownBlocks = new Map();
+  #isLarge = (): boolean => false;
+  #liveBytes = 0;
   #number = 0;
   #pausedMs = 0;
 
@@ -85,6 +91,8 @@ export class Cutter {
     const { replica, directory, faults, progress } = this.#deps;
     const cut = newCut<PathReading>(request.pending, this.restless);
     const spool = new Spool(directory);
+    this.#liveBytes = 0;
+    this.#isLarge = () => cut.readings.size + attempt.growths.size > LARGE_CUT_PATHS;
     const attempt: Attempt = {
       request,
       cut,
@@ -97,6 +105,7 @@ export class Cutter {
     };
     try {
       await this.#stabilize(attempt).finally(() => this.#resume());
+      attempt.growths.clear();
       if (!request.accepts(cut)) return undefined;
       const unlogged = [...faults].flatMap(([file, { inode }]) =>
         cut.readings.has(file) ? [] : inode,
@@ -104,6 +113,7 @@ export class Cutter {
       return { cut, logged: await this.#log(attempt, heldBy(cut, unlogged)) };
     } finally {
       progress.transfer = null;
+      this.#isLarge = () => false;
       spool.close();
     }
   }
@@ -148,8 +158,18 @@ export class Cutter {
     }
     if (systemClock.monotonicMs() - this.#pausedMs < WORK_MS_PER_PAUSE) return;
     await nextTurn();
+    this.#limitGarbage();
     this.#pausedMs = systemClock.monotonicMs();
     this.#sending.signal.throwIfAborted();
+  }
+
+  /** V8 would let the heap grow to four times the readings of a cut with very many paths. */
+  #limitGarbage(): void {
+    const usedBytes = (): number => getHeapStatistics().used_heap_size;
+    if (this.isSuspending || !this.#isLarge() || usedBytes() < this.#liveBytes + GARBAGE_BYTES_MAX)
+      return;
+    collectThisThread();
+    this.#liveBytes = usedBytes();
   }
 
   async #read(attempt: Attempt, paths: readonly string[]): Promise<void> {
@@ -206,8 +226,7 @@ export class Cutter {
         const stats = at && statPlace(at, directories);
         const count = Number(stats?.isDirectory() === false) - Number(isCounted(before));
         const bytes = (stats?.isFile() ? stats.size : 0) - (before?.size ?? 0);
-        const isDatabase = (): boolean =>
-          (before !== undefined || SIDE_NAME.test(file)) && belongsToDatabase(file);
+        const isDatabase = before || SIDE_NAME.test(file) ? belongsToDatabase : isNoDatabase;
         if (count || bytes)
           growths.set(file, { count, bytes, isDatabase, isExcused: faults.has(file) });
       } catch {
@@ -232,8 +251,10 @@ export class Cutter {
     const rankOf = ({ content, releasedInode }: PathReading): number =>
       content === undefined ? 2 : Number(releasedInode !== undefined);
     const sent = new Set<PathReading>();
-    for (const reading of held.toSorted((a, b) => rankOf(a) - rankOf(b)))
+    for (const reading of held.toSorted((a, b) => rankOf(a) - rankOf(b))) {
       if (await this.#add(attempt, publisher, reading)) sent.add(reading);
+      if (sent.size % 1_000 === 999) this.#limitGarbage();
+    }
     await publisher.finish(attempt.request.extra);
     return held.map((reading) => {
       const logged = replica.files.get(reading.at);
@@ -286,6 +307,7 @@ export class Cutter {
   }
 }
 
+const isNoDatabase = (): boolean => false;
 const SIDE_NAME = /-(wal|shm|journal)$/;
 
 const isCounted = (content: FileContent | undefined): boolean =>
