@@ -4,7 +4,6 @@ import { PROBLEM_KINDS, problemIf } from "../../replication/catalogue.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import type { HealthProblem } from "../../replication/problem.js";
 import { systemRandom } from "../../runtime/node/random.js";
-import { repeatInBackground } from "../../runtime/node/time.js";
 import { OUTPUT_LIMITS } from "../output/limits.js";
 import { OUTPUT_VARIABLE } from "../output/protocol.js";
 import { OutputState } from "../thread/output-state.js";
@@ -16,6 +15,8 @@ export interface OutputDeps {
   readonly socketFile: string;
   /** Whether the cluster has the format level of held output. */
   hasLevel(): boolean;
+  /** Called after each batch of entries. */
+  readonly applyListeners: Set<() => void>;
 }
 
 /** The held output of one instance. */
@@ -28,7 +29,6 @@ export class OutputService {
   #isHolding: boolean;
   /** The program that listens, if no thread with held output does. It outlasts the instance. */
   #unheldProgram: string | undefined;
-  readonly #cancelPolls: (() => void) | undefined;
 
   /** @param term - of the leadership in which the instance starts */
   constructor(deps: OutputDeps, term: number) {
@@ -38,8 +38,7 @@ export class OutputService {
     const { memory } = this.#state;
     const setup = { token: this.#token, term, isHolding: this.#isHolding, memory };
     deps.calls.tell("beginOutput", [setup]);
-    if (!this.#isHolding)
-      this.#cancelPolls = repeatInBackground(OUTPUT_LIMITS.pollMs, () => this.#checkLevel());
+    if (!this.#isHolding) deps.applyListeners.add(this.#checkLevel);
   }
 
   /** Whether a thread whose output is held has listened. */
@@ -76,7 +75,7 @@ export class OutputService {
   /** HO-2: no output of the instance is released from now on. */
   end(): void {
     this.#state.fence();
-    this.#cancelPolls?.();
+    this.#deps.applyListeners.delete(this.#checkLevel);
     this.#deps.calls.tell("endOutput", [this.#token]);
   }
 
@@ -88,10 +87,11 @@ export class OutputService {
     return this.problems()[0]?.message.concat("; ", PROBLEM_KINDS.files_unheld.remedy);
   }
 
-  #checkLevel(): void {
+  /** It runs with the raise, so that output is held when `upgrade finish` returns. */
+  readonly #checkLevel = (): void => {
     if (!this.#deps.hasLevel()) return;
     this.#isHolding = true;
-    this.#cancelPolls?.();
+    this.#deps.applyListeners.delete(this.#checkLevel);
     this.#deps.calls.tell("holdOutput", []);
-  }
+  };
 }

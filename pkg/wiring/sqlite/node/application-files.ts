@@ -113,6 +113,7 @@ export class ApplicationFiles {
       replicator,
       socketFile,
       hasLevel: () => machine.format().level >= CUTS_LEVEL,
+      applyListeners: machine.feed.listeners,
     };
     reportStateProblems(replicator, () => files.#output?.problems() ?? []);
     reportUpgradeObstacle(replicator, () => files.#output?.upgradeObstacle());
