@@ -17,7 +17,7 @@ import { type Edits, rangesOf } from "./patches.js";
 import { checkSpace } from "./publisher.js";
 import type { Spool } from "./spool.js";
 
-/** By these last bytes, a file that was truncated and has grown again is told from one that has grown. */
+/** These last bytes distinguish an append from a truncation that was followed by new writes. */
 const TAIL_BYTES = 1024;
 
 /** Where the next reading of a file can continue. */
