@@ -22,6 +22,9 @@ const DEFLATE_BYTES_MIN = 64 * 1024;
 const NEWLINE = 0x0a;
 const SAMPLES = 32;
 const SAMPLE_BYTES_MAX = 1024;
+const PROBE_BYTES = 32;
+/** The distance up to which deflate finds a repetition. */
+export const WINDOW_BYTES = 32 * 1024;
 
 /** The pragmas that change the effect of a write, with their defaults. */
 export const FLAG_DEFAULTS = {
@@ -124,24 +127,27 @@ export function encodeExecution(execution: Execution, data: Uint8Array): Buffer 
   }
   // The same values take up to twice as much as JSON.
   const isLarge = jsonBytes + 2 * steps >= DEFLATE_BYTES_MIN;
-  // The arguments of a call repeat the values of its steps, but too far away for deflate to find them.
-  const record = plain.subarray(1, plain.length - data.length);
-  const isDeflated = plain.length > COMMAND_DATA_BYTES_MAX || (isLarge && isCompressible(record));
+  const isDeflated =
+    plain.length > COMMAND_DATA_BYTES_MAX || (isLarge && isCompressible(plain.subarray(1)));
   plain[0] = Number(isDeflated);
   if (!isDeflated) return plain;
   return Buffer.concat([plain.subarray(0, 1), deflateRawSync(plain.subarray(1), { level: 1 })]);
 }
 
-/**
- * Deflate is slowest where it saves least, as on images. The samples are spread over the data, and
- * compressed together, so that they also reveal a repeated value.
- */
+/** Estimates from samples whether a tenth is saved. Deflate is slowest where it saves least. */
 export function isCompressible(bytes: Buffer): boolean {
   const stride = Math.floor(bytes.length / SAMPLES);
   const length = Math.min(SAMPLE_BYTES_MAX, stride >> 3);
-  const samples = Buffer.concat(
-    Array.from({ length: SAMPLES }, (_, at) => bytes.subarray(at * stride, at * stride + length)),
+  // At equal distances, all samples could fall into the same column of equal rows.
+  const starts = Array.from({ length: SAMPLES }, (_, at) =>
+    Math.floor(at * stride + ((at * Math.SQRT2) % 1) * (stride - length)),
   );
+  // A repeated value shrinks although no sample of it does.
+  const repeated = starts.filter((at) =>
+    bytes.subarray(at + 1, at + WINDOW_BYTES).includes(bytes.subarray(at, at + PROBE_BYTES)),
+  );
+  if (repeated.length > 0.1 * SAMPLES) return true;
+  const samples = Buffer.concat(starts.map((at) => bytes.subarray(at, at + length)));
   return deflateRawSync(samples, { level: 1 }).length < 0.9 * samples.length;
 }
 

@@ -1,4 +1,5 @@
 import { createCipheriv } from "node:crypto";
+import { deflateRawSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
@@ -7,8 +8,9 @@ import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/s
 import { decodeEntry } from "../../state-machine/decode-entry.js";
 import { selectColumn, withConnection } from "../file/connection.js";
 import { decodeCommand, isPackedCommand, loggedStatements } from "../format/command.js";
+import { encodeExecution } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
-import { pack } from "../values.js";
+import { pack, stringify } from "../values.js";
 
 const STATE = { lastInsertRowid: "0", changes: 0, toggled: [] };
 const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);
@@ -290,6 +292,36 @@ it("logs a blob at its size, and deflates a transaction only if it shrinks", () 
     Array(50).fill(bytes(10_000)),
   ])
     expect(logged(14, values).length).toBeLessThanOrEqual(1.02 * logged(13, values).length);
+});
+
+it("deflates whatever shrinks, for any number and size of rows", () => {
+  const bytes = noise();
+  const missed = [];
+  for (const size of [3_000, 10_000, 20_000])
+    for (const rows of [4, 7, 16, 24, 32, 50, 64]) {
+      const [value, text] = [bytes(size), "text".repeat(size)];
+      const cases = {
+        "a repeated value": [() => [value], null],
+        "a thumbnail before a text": [() => [bytes(3_000), text], null],
+        "the text argument of a call": [() => [bytes(size)], text.repeat(rows)],
+      };
+      for (const [name, [params, args]] of Object.entries(cases)) {
+        const steps = Array.from({ length: rows }, (_, at) => ["SELECT ?", params(), at, 0]);
+        const transcript = { seed: "", steps: steps.map(pack) };
+        const { length } = encodeExecution({ index: 1, transcript }, Buffer.from(pack(args)));
+        const json = stringify([steps, args]);
+        const isLarge = stringify(steps).length >= 64 * 1024;
+        const expected = (isLarge ? deflateRawSync(json, { level: 1 }) : json).length;
+        if (length > 1.1 * expected) missed.push([name, size, rows, length, expected].join());
+      }
+    }
+  expect(missed).toEqual([]);
+});
+
+it.each([40_000, 100_000, 1_000_000])("does not deflate a call with a blob of %i bytes", (size) => {
+  const blob = noise()(size);
+  const transcript = { seed: "", steps: [pack(["SELECT ?", [blob], 1, 0])] };
+  expect(encodeExecution({ index: 1, transcript }, pack(blob))[0]).toBe(0);
 });
 
 it.each([13, 14])(

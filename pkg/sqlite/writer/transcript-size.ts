@@ -1,12 +1,10 @@
 import { deflateRawSync } from "node:zlib";
 import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { hasAttachment, joinSteps } from "../format/execution.js";
+import { hasAttachment, joinSteps, WINDOW_BYTES } from "../format/execution.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import type { Packed } from "../values.js";
 
-/** The window of deflate. Shorter runs of steps would compress worse than they do in the entry. */
-const WINDOW_BYTES = 32 * 1024;
 /** Covers the error of compressing in segments, so that a transaction which fits is never refused. */
 const TOLERANCE_BYTES = 32 * 1024;
 
@@ -39,6 +37,7 @@ export class TranscriptSize {
     const mayExceed = (): boolean =>
       this.#deflatedBytes + this.#pendingBytes + bytes > COMMAND_DATA_BYTES_MAX;
     if (!mayExceed()) return;
+    // Shorter runs of steps would compress worse than they do in the entry.
     if (this.#pendingBytes >= WINDOW_BYTES) this.#deflatePending();
     const isLarge = bytes >= WINDOW_BYTES && mayExceed();
     const total =
