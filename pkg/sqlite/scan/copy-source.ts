@@ -16,16 +16,19 @@ const USER_VERSION_OFFSET = 60;
 const APPLICATION_ID_OFFSET = 68;
 const SMALL_BYTES = 1024 * 1024;
 
-export interface SourceIdentity {
-  readonly checksum: string;
+interface SourceState {
   /** True if it has no schema, like the file that SQLite creates for a path that does not exist. */
   readonly isEmpty: boolean;
   /** `user_version` and `application_id`, which the checksum omits. This text is a format. */
   readonly header: string;
 }
 
+export interface SourceIdentity extends SourceState {
+  readonly checksum: string;
+}
+
 /** Whether the file holds nothing that an application has set. */
-export function isBlank({ isEmpty, header }: SourceIdentity): boolean {
+export function isBlank({ isEmpty, header }: SourceState): boolean {
   return isEmpty && header === "0,0";
 }
 
@@ -40,22 +43,22 @@ export function differsFromAdopted(identity: SourceIdentity, adopted: string | n
 }
 
 /**
- * Copies a database that is to be adopted, and checks the copy. SQLite never opens the source,
- * because even a read-only connection creates files beside it.
+ * Copies a database, and checks the copy. SQLite never opens the source, because even a read-only
+ * connection creates files beside it.
  * @throws ReplicationError `INVALID`
  */
-export async function copySource(
-  source: string,
-  target: string,
-  purpose = "adopted",
-): Promise<SourceIdentity> {
+export function copyAndCheck(source: string, target: string, purpose: string): SourceState {
   try {
-    const identity = await copyAndIdentify(fs.realpathSync(source), target);
+    const state = copyAndInspect(fs.realpathSync(source), target);
     withConnection(target, checkSource);
-    return identity;
+    return state;
   } catch (error) {
     throw invalid(`${source} cannot be ${purpose}: ${(error as Error).message}`);
   }
+}
+
+export async function copySource(source: string, target: string): Promise<SourceIdentity> {
+  return { ...copyAndCheck(source, target, "adopted"), checksum: await fileChecksum(target) };
 }
 
 /** Like `copySource` without the checks. A large file is copied only if it has a journal. */
@@ -64,7 +67,8 @@ export async function identifySource(source: string, scratch: string): Promise<S
   const [size = 0, ...journals] = PARTS.map(
     (part) => fs.statSync(file + part, { throwIfNoEntry: false })?.size,
   );
-  if (size <= SMALL_BYTES || journals.some(Boolean)) return copyAndIdentify(file, scratch);
+  if (size <= SMALL_BYTES || journals.some(Boolean))
+    return { ...copyAndInspect(file, scratch), checksum: await fileChecksum(scratch) };
   return { checksum: await fileChecksum(file), isEmpty: false, header: headerOf(file) };
 }
 
@@ -74,14 +78,14 @@ export async function fileChecksum(file: string): Promise<string> {
   return hash.digest("hex");
 }
 
-async function copyAndIdentify(source: string, target: string): Promise<SourceIdentity> {
+function copyAndInspect(source: string, target: string): SourceState {
   copyParts(source, target);
   const isEmpty = withConnection(target, (connection) => {
     // The first pragma gives an empty file its header.
     connection.exec("PRAGMA journal_mode = WAL; PRAGMA journal_mode = DELETE");
     return schemaObjects(connection).length === 0;
   });
-  return { checksum: await fileChecksum(target), isEmpty, header: headerOf(target) };
+  return { isEmpty, header: headerOf(target) };
 }
 
 function headerOf(file: string): string {

@@ -48,7 +48,7 @@ export async function sqliteImport(
   try {
     const copy = join(directory, "copy.db");
     io.progress(`checking ${file}`);
-    const tables = await copyForImport(file, copy);
+    const tables = copyForImport(file, copy);
     const bytes = statSync(copy).size;
     const { chunkBytes } = await post(client, "imports", { bytes });
     const question = `Replace the whole database of ${client.endpoint} by ${file} (${tables} tables, ${bytesText(bytes)})? [y/N] `;

@@ -8,7 +8,7 @@ import { schemaObjects } from "../../../sqlite/file/catalog.js";
 import { withConnection } from "../../../sqlite/file/connection.js";
 import { isInWalMode, readStart } from "../../../sqlite/file/file-header.js";
 import { dropInternalTables } from "../../../sqlite/file/metadata.js";
-import { copySource, isBlank } from "../../../sqlite/scan/copy-source.js";
+import { copyAndCheck, isBlank } from "../../../sqlite/scan/copy-source.js";
 
 const MAGIC = "SQLite format 3\0";
 const LOAD_DUMP = "load it into a new file with sqlite3 new.db < DUMP, and import that";
@@ -28,14 +28,17 @@ const DECOMPRESSORS = {
  * @returns the number of its tables
  * @throws ReplicationError `INVALID`
  */
-export async function copyForImport(source: string, copy: string): Promise<number> {
+export function copyForImport(source: string, copy: string): number {
   checkFormat(source);
-  const identity = await copySource(source, copy, "imported").catch((error: unknown) => {
+  let isEmpty: boolean;
+  try {
+    isEmpty = isBlank(copyAndCheck(source, copy, "imported"));
+  } catch (error) {
     throw new ReplicationError("INVALID", messageOf(error), {
       hint: "correct the file, and run the command again",
     });
-  });
-  if (isBlank(identity) && isInWalMode(source) && !existsSync(`${realpathSync(source)}-wal`)) {
+  }
+  if (isEmpty && isInWalMode(source) && !existsSync(`${realpathSync(source)}-wal`)) {
     throw refusal(
       source,
       "it is empty and in WAL mode, so its data may be in a -wal file that was not copied with it",
