@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { decodeEnvelope, envelopeHead, envelopeTail, replaceCommand } from "./command-envelope.js";
 
 const base64 = (bytes: number): string => Buffer.alloc(bytes, "\u00ff\u00fe?>a").toString("base64");
@@ -37,6 +37,18 @@ it.each([0, 1, 2, 3 * 2 ** 14, 2 ** 18])("replaces the command by one of %i byte
       `${space}${envelopeHead(130)}"${base64(bytes)}"${TAIL}`,
     );
   }
+});
+
+it("converts the data of a large command once, to decode or to replace it", () => {
+  const given = Buffer.from(`${envelopeHead(7)}"${LARGE}"${TAIL}`);
+  const { mock, mockRestore } = vi.spyOn(Buffer.prototype, "toString");
+  onTestFinished(mockRestore);
+  const converted = (): number =>
+    mock.results.splice(0).reduce((sum, { value }) => sum + value.length, 0) / LARGE.length;
+  const { data } = decodeEnvelope(given);
+  const ratios = [converted()];
+  replaceCommand(given, { type: 130, data });
+  expect([...ratios, converted()].map(Math.round)).toEqual([1, 1]);
 });
 
 it("decodes a payload with any one byte changed as the JSON parser does", () => {

@@ -88,6 +88,9 @@ it("runs maintenance statements and unusual values as SQLite does", async () => 
   }
   await expectEqual("SELECT * FROM t");
   await expectEqual("SELECT name FROM sqlite_master");
+  // In base64, it would exceed the limit.
+  const { rows } = await db.execute("DELETE FROM t WHERE a = ? RETURNING 1", [Buffer.alloc(13e6)]);
+  expect(rows).toEqual([]);
   await expect(db.execute("UPDATE t SET a = ?", [Buffer.alloc(2 ** 24)])).rejects.toThrow(
     "the limit is 16 MiB",
   );
