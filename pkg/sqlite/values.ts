@@ -21,8 +21,6 @@ interface Attachment {
 /** The first byte of a value with an attachment. No JSON parser accepts it. */
 export const PACKED_MARK = 0;
 const ATTACHED_LENGTH_MIN = 1024;
-/** Above the size of the pool from which Node.js slices small buffers. */
-const SURPLUS_BYTES_MAX = 64 * 1024;
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 const SAFE_MIN = -SAFE_MAX;
 const DEPTH_MAX = 100;
@@ -53,27 +51,32 @@ function typeName(value: unknown): string {
 }
 
 /** @throws ReplicationError `INVALID` for a value that SQLite cannot bind */
-export function checkParams(params: unknown = []): SqlParams {
-  if (Array.isArray(params)) return params.map(checkParam);
-  if (isPlainObject(params)) return mapValues(params, checkParam);
+export function checkParams(params: unknown = [], check = checkParam): SqlParams {
+  if (Array.isArray(params)) return params.map(check);
+  if (isPlainObject(params)) return mapValues(params, check);
   throw invalid("params must be an array, or an object of named parameters");
+}
+
+/**
+ * Like `checkParams`, for a statement that runs later or in another thread. The caller may reuse a
+ * buffer, and a message would copy the whole buffer of which a blob is a slice.
+ */
+export function copyParams(params: unknown): SqlParams {
+  return checkParams(params, (value, key) =>
+    types.isUint8Array(value) ? Buffer.from(value) : checkParam(value, key),
+  );
 }
 
 function checkParam(value: unknown, key: number | string): SqlParam {
   if (typeof value === "number") return value;
   if (typeof value === "string") return wellFormed(value);
   if (value === null || value === undefined) return null;
-  if (types.isUint8Array(value)) return withoutSurplus(value);
+  if (types.isUint8Array(value)) return value;
   if (typeof value === "bigint" && BigInt.asIntN(64, value) === value) return value;
   const problem = typeof value === "bigint" ? "exceeds 64 bits" : `has type ${typeName(value)}`;
   throw invalid(
     `params[${JSON.stringify(key)}] ${problem}; SQLite binds numbers, strings, bigints, buffers and null`,
   );
-}
-
-/** A message to another thread copies the whole buffer, of which a blob may be a small slice. */
-function withoutSurplus(blob: Uint8Array): Uint8Array {
-  return blob.buffer.byteLength - blob.length > SURPLUS_BYTES_MAX ? Buffer.from(blob) : blob;
 }
 
 /**

@@ -5,7 +5,7 @@ import { OptionChecker } from "../../replication/options/checker.js";
 import { BOOLEAN, OBJECT, oneOf } from "../../replication/options/rules.js";
 import { invalid } from "../errors.js";
 import { classifyWrite } from "../sql/classify.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import type { ConnectionOptions } from "./connection.js";
 import type { ExecuteOptions, QueryOptions, SqlStatement } from "./types.js";
 
@@ -28,7 +28,7 @@ export function checkStatements(
 function checkStatement(statement: SqlStatement | string): readonly [string, SqlParams] {
   if (typeof statement === "string") return [classifyWrite(statement).sql, []];
   checkKeys(statement, ["sql", "params"]);
-  return [classifyWrite(statement.sql).sql, checkParams(statement.params)];
+  return [classifyWrite(statement.sql).sql, copyParams(statement.params)];
 }
 
 function checkKeys(object: object, keys: readonly string[]): void {

@@ -58,7 +58,7 @@ import { OuterWrites } from "../session/outer-writes.js";
 import type { Readers } from "../session/readers.js";
 import { Sender } from "../session/sender.js";
 import { checkLasting, classifyWrite } from "../sql/classify.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import { changeCodec } from "./changes.js";
 import { ReaderPermit, type ReadPass } from "./reader-permit.js";
 import { Setup, type SetupDeps } from "./setup.js";
@@ -190,7 +190,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     const { rowMode, ...options } = QUERY_OPTIONS.check(given, logger);
     const asArrays = rowMode === "array";
     if (this.#waiting !== undefined || !this.#isLocal(options) || machine.replacing) {
-      const copied = checkParams(params);
+      const copied = copyParams(params);
       return this.#afterBarrier(options, () => machine.reader.query(sql, copied, asArrays) as R[]);
     }
     return machine.reader.query(sql, params, asArrays) as R[];

@@ -4,7 +4,7 @@ import type { Clock, Timers } from "../../runtime/index.js";
 import type { QueryOptions } from "../api/types.js";
 import { Reader } from "../file/reader.js";
 import type { ReadPass } from "../node/reader-permit.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import { LocalReads } from "./local-reads.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE } from "./protocol.js";
@@ -40,7 +40,7 @@ export class LocalQueries {
     options: QueryOptions,
   ): unknown[] | Promise<unknown[]> {
     const rows = this.#isRecent(options) ? this.#run(sql, params, options.rowMode) : undefined;
-    return rows ?? this.#afterBarrier(sql, checkParams(params), options);
+    return rows ?? this.#afterBarrier(sql, copyParams(params), options);
   }
 
   /** Sends the pending barriers, so that they precede the next call. */

@@ -25,7 +25,7 @@ import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../api/types
 import { fencedWrites, type TransactionBody } from "../node/sqlite-node.js";
 import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
 import { OuterWrites } from "../session/outer-writes.js";
-import { checkParams, pack, unpack } from "../values.js";
+import { copyParams, pack, unpack } from "../values.js";
 import type { LocalQueries } from "./local-queries.js";
 import type { NodeClient } from "./node-client.js";
 import { DATABASE, unwrap } from "./protocol.js";
@@ -70,12 +70,12 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
     if (this.#queries !== undefined)
       return this.#queries.query(sql, params, QUERY_OPTIONS.check(given, this.#logger)) as never;
     const options = QUERY_OPTIONS.copy(given, this.#logger);
-    return this.#client.call(DATABASE, "query", sql, checkParams(params), options);
+    return this.#client.call(DATABASE, "query", sql, copyParams(params), options);
   };
 
   readonly execute: SqliteHandle["execute"] = async (sql, params, given) => {
     const options = EXECUTE_OPTIONS.copy(given, this.#logger);
-    return this.#write("execute", [sql, checkParams(params)], options);
+    return this.#write("execute", [sql, copyParams(params)], options);
   };
 
   readonly batch: SqliteHandle["batch"] = async (statements, given) => {
@@ -128,7 +128,7 @@ export class RemoteDatabase extends BaseNode<InteractiveWrites> implements Sqlit
       get isAutocommit() {
         return isAutocommit;
       },
-      execute: async (sql, params) => call("execute", sql, checkParams(params)),
+      execute: async (sql, params) => call("execute", sql, copyParams(params)),
       describe: (sql) => call("describe", sql),
       begin: (mode) => call("begin", mode),
       commit: async (result) => call("commit", checkValue(result)),

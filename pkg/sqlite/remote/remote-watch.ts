@@ -5,7 +5,7 @@ import type { Transaction } from "../api/transactions.js";
 import type { SqliteChange } from "../api/types.js";
 import { type BlockingPort, send } from "../blocking-port.js";
 import { invalid } from "../errors.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import { awaitResponse, type NodeClient } from "./node-client.js";
 import { DATABASE } from "./protocol.js";
 
@@ -86,7 +86,7 @@ function readThrough<View>(port: BlockingPort, read: (state: State) => View): Vi
   const query = <R>(sql: string, params?: SqlParams): R[] => {
     if (hasReturned)
       throw invalid("the read function of watch() must be synchronous: query before it returns");
-    send(port, [sql, checkParams(params)]);
+    send(port, [sql, copyParams(params)]);
     return awaitResponse(port);
   };
   try {

@@ -37,7 +37,7 @@ import { isFlag, isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
 import { findTableUse } from "../sql/table-uses.js";
 import { hasWritingCall } from "../sql/writing-call.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import type { Session } from "../writer/executor.js";
 import { type BatchDeps, executeBatch } from "./batch-runner.js";
 import { type Control, parseControl } from "./control.js";
@@ -173,14 +173,14 @@ export class ReplicatedConnection implements ListenerConnection {
     requestId?: WriteId,
     rowsMax?: number,
   ): Promise<ConnectionResult> {
-    const params = checkParams(given);
+    const params = copyParams(given);
     return this.#inOrder(async () =>
       toResult(await this.#execute(sql, params, requestId, rowsMax)),
     );
   }
 
   async batch(given: readonly BatchStatement[], requestId?: WriteId): Promise<BatchResult> {
-    const statements = given.map(({ sql, params }) => [sql, checkParams(params)] as const);
+    const statements = given.map(({ sql, params }) => [sql, copyParams(params)] as const);
     return this.#inOrder(async () => {
       if (this.#open !== undefined) throw misuse(NESTED);
       this.#checkWritable();

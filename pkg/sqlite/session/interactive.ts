@@ -12,7 +12,7 @@ import { invalid } from "../errors.js";
 import { narrowed, type StatementResult, unpackResult } from "../format/command.js";
 import { classify } from "../sql/classify.js";
 import { isOn } from "../sql/fixed-pragmas.js";
-import { checkParams, type SqlParams } from "../values.js";
+import { copyParams, type SqlParams } from "../values.js";
 import { parseControl } from "./control.js";
 import type { Enclosing, OuterWrites } from "./outer-writes.js";
 
@@ -135,7 +135,7 @@ class TransactionScope implements Enclosing {
   }
 
   async #execute<R>(sql: string, given?: SqlParams): Promise<StatementResult<R>> {
-    const params = checkParams(given);
+    const params = copyParams(given);
     checkAllowed(sql);
     const { changes, lastInsertRowid, columns, rows } = await this.#inOrder(() => {
       if (this.#mode === "deferred" && parseControl(sql) === undefined)

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { selectColumn, withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { decodeCommand, isCall } from "../../../pkg/sqlite/format/command.js";
 import { EXECUTED_COMMAND } from "../../../pkg/sqlite/format/execution.js";
-import { checkParams, pack, unpack } from "../../../pkg/sqlite/values.js";
+import { copyParams, pack, unpack } from "../../../pkg/sqlite/values.js";
 import { splitTranscript, withParts } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
 import { Entries } from "../../contract/entries.js";
@@ -67,6 +67,6 @@ it("restores a lone surrogate, and gives each blob its own aligned memory", () =
 
 it("sends a slice of a large buffer to another thread without the rest", () => {
   const slice = Buffer.alloc(1_000_000, "abc").subarray(1, 10_001);
-  const [sent] = structuredClone(checkParams([slice]));
+  const [sent] = structuredClone(copyParams([slice]));
   expect([slice.equals(sent), sent.buffer.byteLength]).toEqual([true, 10_000]);
 });

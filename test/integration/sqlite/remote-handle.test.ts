@@ -1,6 +1,7 @@
 /** The handle of a node that has its own thread, as it does with a libSQL listener. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
 import { openSharedNode } from "../../support/sqlite/shared-node.js";
 
 const db = await openSharedNode();
@@ -74,4 +75,39 @@ it("returns the result of a synchronous method of the replicator", async () => {
   const { value: event } = await stream.next();
   await stream.return?.();
   expect(db.replicator.timelineOf?.(event)).toBe(String(event.timeline));
+});
+
+it.each([
+  ["its own thread", async () => db],
+  [
+    "the caller's thread",
+    () => open({ dataDir: scratchDirectory(), migrations: ["CREATE TABLE t (v)"] }),
+  ],
+])("a node in %s binds the bytes that a buffer had at the call", async (_, opened) => {
+  const node = await opened();
+  const sql = "INSERT INTO t VALUES (?) RETURNING v";
+  const buffer = Buffer.alloc(2_000);
+  const twice = async (call: (params: Buffer[]) => Promise<{ rows: object[] }>) => {
+    const calls = [1, 2].map((byte) => call([buffer.fill(byte)]));
+    buffer.fill(0);
+    const bytes = (await Promise.all(calls)).map(({ rows }) => Object.values(rows[0])[0][0]);
+    expect.soft(bytes, String(call)).toEqual([1, 2]);
+  };
+  const connection = node.connect();
+  onTestFinished(() => connection.close());
+  await twice((params) => node.execute(sql, params));
+  await twice((params) => connection.execute(sql, params));
+  await twice(async (params) => ({
+    rows: await node.query("SELECT ?", params, { after: { index: 1, term: 1 } }),
+  }));
+  let outer: Promise<unknown>;
+  await node.transaction(async (tx) => {
+    await twice((params) => tx.execute(sql, params));
+    // These wait for the end of the transaction.
+    outer = Promise.all([
+      twice((params) => node.execute(sql, params)),
+      twice(async (params) => (await node.batch([{ sql, params }]))[0]),
+    ]);
+  });
+  await outer;
 });
