@@ -19,7 +19,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: nornicctl
-          image: registry.example/nornicdb:0.9.0
+          image: registry.example/nornicdb:0.10.0
           command: [sh, -c, "nornicctl __COMMAND__"]
           # The backup's URL, endpoint, region and access key id.
           envFrom:

@@ -67,7 +67,7 @@ spec:
             matchLabels: {app: nornicdb}
       containers:
         - name: nornicd
-          image: registry.example/nornicdb:0.9.0
+          image: registry.example/nornicdb:0.10.0
           ports:
             - {name: http, containerPort: 7474}
             - {name: bolt, containerPort: 7687}
