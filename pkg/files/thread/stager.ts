@@ -18,8 +18,6 @@ interface Staged {
   /** The hashes stand for the file while this descriptor appends to it, or while it has this version. */
   appender: string | undefined;
   version: string | undefined;
-  /** The calls of `stage` that have not ended. */
-  calls: number;
   work: Promise<unknown> | undefined;
   usedMs: number;
 }
@@ -62,10 +60,10 @@ export class Stager {
     return this.#staged.get(keyOf(stats))?.version === versionOf(stats);
   }
 
-  /** How much of the file a cut need not send. */
+  /** How much of the file a cut need not send. Chunks that are under way are not in the replica yet. */
   bytesOf(stats: Stats): number {
     const staged = this.#staged.get(keyOf(stats));
-    return staged?.calls === 0 ? staged.hashes.length * FILE_CHUNK_BYTES : 0;
+    return staged && !staged.work ? staged.hashes.length * FILE_CHUNK_BYTES : 0;
   }
 
   /** The hashes of its first chunks, as far as they are known without a read. */
@@ -92,7 +90,6 @@ export class Stager {
     if (!stats?.isFile()) return;
     const staged = this.#entryOf(stats);
     const resolutionMs = stats.mtimeMs % 1_000 === 0 ? FILE_LIMITS.racyMs : TICK_MS;
-    staged.calls += 1;
     await this.#run(staged, async () => {
       if (Math.abs(systemClock.wallMs() - stats.mtimeMs) < resolutionMs)
         await delay(systemTimers, resolutionMs);
@@ -100,12 +97,11 @@ export class Stager {
       await this.#send(file, stats, staged, chunkCount(stats.size));
       staged.version = versionOf(stats);
     });
-    staged.calls -= 1;
   }
 
   #entryOf(stats: Stats): Staged {
     const empty = { hashes: [], appender: undefined, version: undefined, work: undefined };
-    const staged = this.#staged.get(keyOf(stats)) ?? { ...empty, calls: 0, usedMs: 0 };
+    const staged = this.#staged.get(keyOf(stats)) ?? { ...empty, usedMs: 0 };
     this.#staged.set(keyOf(stats), staged);
     return staged;
   }

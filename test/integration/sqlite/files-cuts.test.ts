@@ -131,8 +131,7 @@ describe("a cut", () => {
     fs.closeSync(descriptor);
     await leader.commit();
     await expectSame(follower, leader);
-    // A cut may take the last MiB, and an entry of it, while they are being staged.
-    expect(log.sentBytes).toBeLessThan(14.1 * MIB);
+    expect(log.sentBytes).toBeLessThan(12.1 * MIB);
   });
 
   it("sends nothing more for a file that was staged elsewhere", async () => {

@@ -4,6 +4,7 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { deferred } from "../../../pkg/base/index.js";
 import { SetAside } from "../../../pkg/files/disk/set-aside.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { PathReader } from "../../../pkg/files/thread/path-reader.js";
@@ -178,6 +179,27 @@ it(
     expect((await successor())["data/log"] === next.toString("latin1")).toBe(true);
   },
 );
+
+it("FS-4 a cut does not send the chunks that are being staged", requires("linux"), async () => {
+  limit({ openBehindBytesMax: CHUNK });
+  const { log, leader } = await leaderOf();
+  const descriptor = fs.openSync(leader.at("data/log"), "a");
+  onTestFinished(() => fs.closeSync(descriptor));
+  const staging = deferred();
+  const sent = deferred();
+  log.beforeSend = () => {
+    log.beforeSend = () => {};
+    staging.resolve();
+    return sent.promise;
+  };
+  fs.writeSync(descriptor, randomBytes(2 * CHUNK));
+  await leader.commit();
+  await staging.promise;
+  await leader.commit();
+  sent.resolve();
+  await vi.waitFor(async () => expect(await leader.logged()).toEqual(["data/log"]), 20_000);
+  expect(log.sentBytes).toBe(2 * CHUNK);
+});
 
 it("FS-4 a stamp is in doubt also if the file changed late in a long cut", () => {
   const stamp = { text: "8 1 2", changedMs: Date.now() };
