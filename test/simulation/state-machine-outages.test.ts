@@ -15,7 +15,12 @@ const LAYOUTS: readonly Layout[] = [
 const PATIENT = { timeoutMs: 60_000 };
 
 type Process = NonNullable<Machine["process"]>;
-type Script = (world: World, leader: Process, follower: Process) => Promise<void>;
+type Script = (
+  world: World,
+  leader: Process,
+  follower: Process,
+  machines: readonly Machine[],
+) => Promise<void>;
 
 const put = ({ replicator }: Process, value: number) =>
   replicator.apply(encodeOperations([{ op: "put_node", id: "k", properties: { value } }]));
@@ -31,7 +36,7 @@ describe.each(LAYOUTS)("$mode", (layout) => {
         deployment.machines.find(({ isLeader }) => isLeader === leads)?.process as Process;
       await put(find(true), 1);
       await world.sleep(2_000);
-      await script(world, find(true), find(false));
+      await script(world, find(true), find(false), deployment.machines);
     });
     expect(violations.filter(({ invariant }) => invariant === "error")).toEqual([]);
   }
@@ -47,6 +52,20 @@ describe.each(LAYOUTS)("$mode", (layout) => {
         reason: expect.stringContaining("the state machine is stalled"),
       });
       await put(follower, 3);
+    }));
+
+  it("a node that had no leader is ready as soon as it has one", () =>
+    play({}, async (world, _, follower, machines) => {
+      const others = machines.filter(({ process }) => process !== follower);
+      const events: { kind: string; at: number; state?: string }[] = [];
+      follower.replicator.onEvent((event) => events.push(event));
+      for (const one of others) await one.stop("crash");
+      await world.sleep(30_000);
+      for (const one of others) await one.start();
+      await world.sleep(30_000);
+      const states = events.filter(({ kind }) => kind === "state");
+      expect(states.map(({ state }) => state)).toEqual(["unavailable", "ready"]);
+      expect(states[1].at).toBe(events.findLast(({ kind }) => kind === "leader")?.at);
     }));
 
   it("a replica whose repair is blocked reports the cause", () =>

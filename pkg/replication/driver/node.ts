@@ -638,6 +638,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     const hasChanged = view.isLeader !== before.isLeader || term !== before.term;
     if (hasChanged || leaderId !== this.#leaderOf(before)) {
       listener.onEvent({ kind: "leader", leaderId, term, at: clock.wallMs() });
+      if (this.#lastOutage !== undefined && leaderId !== null) this.#reportOutage();
     }
     if (view.role !== before.role) {
       listener.onEvent({ kind: "role", role: view.role, term, at: clock.wallMs() });
@@ -742,20 +743,22 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     return isDue && this.#leaderOf(this.#driver.view()) === null ? "no leader is known" : undefined;
   }
 
-  /**
-   * DR-15: emits a state event when the node becomes unavailable or recovers, and transfers
-   * leadership while its state machine is stalled.
-   */
+  /** Emits a state event when the node becomes unavailable or recovers. */
+  #reportOutage(): void {
+    const { clock, listener } = this.#deps;
+    const outage = this.#outage()?.message ?? this.#leaderOutage();
+    if (outage === this.#lastOutage) return;
+    this.#lastOutage = outage;
+    const { state, reason } = this.health();
+    listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
+  }
+
+  /** DR-15: reports an outage, and transfers leadership while the state machine is stalled. */
   #watchStateMachine(): void {
-    const { watchdog, mode, clock, listener, identity } = this.#deps;
+    const { watchdog, mode, clock, identity } = this.#deps;
     if (this.#driver.failure !== undefined) return;
     this.#problemLog.tick();
-    const outage = this.#outage()?.message ?? this.#leaderOutage();
-    if (outage !== this.#lastOutage) {
-      this.#lastOutage = outage;
-      const { state, reason } = this.health();
-      listener.onEvent({ kind: "state", state, reason, at: clock.wallMs() });
-    }
+    this.#reportOutage();
     const stall = this.#gate?.stall ?? watchdog?.stall;
     if (stall === undefined || clock.monotonicMs() < this.#nextStepDownMs) return;
     if (this.#gate?.toleratesStall) return;
