@@ -44,6 +44,7 @@ export const SHORT_CHAOS = {
   saturation: { MINUTES: 0.25 },
   serializable: { ROUNDS: 1, only: "histories in .?Cypher" },
   soak: { MINUTES: 0.5, WARM_UP_WRITES: 0, only: "lose nothing" },
+  "soak-files": { MINUTES: 1.5, only: "lose nothing" },
   sqlite: { WRITES: 2_000, MIB: 32, only: "generated writes|catches up" },
   "sqlite-transactions": { TRANSACTIONS: 600, ROUNDS: 3, only: "raft" },
 };

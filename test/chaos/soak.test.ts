@@ -1,4 +1,4 @@
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
 import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
@@ -6,9 +6,18 @@ import { type SeededRandom, seededRandom } from "../support/index.js";
 import { verify } from "./support/final-check.js";
 import { ChaosPair, type SyncMode } from "./support/ha-pair.js";
 import { bytesUnder, ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+import {
+  fileMib,
+  MIB,
+  MINUTES,
+  OUTAGE_MS,
+  SAMPLE_MS,
+  Soak,
+  STEADY,
+  TIMEOUT_MS,
+} from "./support/soak.js";
 import { SoakClients } from "./support/soak-clients.js";
 
-const MINUTES = Number(process.env.CHAOS_MINUTES ?? 30);
 /** Selects a pair with a witness, instead of Raft. */
 const SYNC_MODE = process.env.CHAOS_SYNC_MODE as SyncMode | undefined;
 const NODES = Number(process.env.CHAOS_NODES ?? 3);
@@ -16,12 +25,6 @@ const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);
 const WARM_UP_WRITES = Number(
   process.env.CHAOS_WARM_UP_WRITES ?? STORAGE_LIMITS.rememberedRequestsMax,
 );
-const DURATION_MS = MINUTES * 60_000;
-const SAMPLE_MS = 2_000;
-const SAMPLES_PER_FAULT = 10;
-const OUTAGE_MS = 3_000;
-const GROWTH_MAX = 1.1;
-const MIB = 1024 * 1024;
 
 const RESOURCES = {
   "memory, MiB": (node: RaftNode) => node.rssBytes() / MIB,
@@ -35,9 +38,6 @@ const DISK_PARTS = {
   "-wal file, MiB": (node: RaftNode) => fileMib(`${node.dataDir}/graph.db-wal`),
   "log, MiB": (node: RaftNode) => node.logBytes() / MIB,
 };
-
-const fileMib = (file: string): number =>
-  (statSync(file, { throwIfNoEntry: false })?.size ?? 0) / MIB;
 
 /** The first Raft node is never restarted, so that a leak in it accumulates for the whole run. */
 const staysUp = ({ index }: RaftNode): boolean => SYNC_MODE === undefined && index === 0;
@@ -68,12 +68,7 @@ async function restartInTurn(cluster: ChaosCluster): Promise<void> {
   await cluster.arbiter?.start();
 }
 
-/** The highest value of any node, in each third of the run. */
-const peaks = Object.entries({ ...RESOURCES, ...DISK_PARTS }).map(([name, read]) => ({
-  name,
-  read,
-  thirds: [0, 0, 0],
-}));
+const soak = new Soak(RESOURCES, DISK_PARTS);
 
 /** Memory and disk grow until the idempotency cache and the change stream retain their maximum. */
 async function fillRetention(clients: SoakClients): Promise<void> {
@@ -82,38 +77,25 @@ async function fillRetention(clients: SoakClients): Promise<void> {
   }
 }
 
-/** @returns the number of faults */
-async function soak(cluster: ChaosCluster, clients: SoakClients): Promise<number> {
-  await fillRetention(clients);
-  const random = seededRandom(1);
-  const startMs = performance.now();
-  let faults = 0;
-  for (let sample = 1; clients.problems.length === 0; sample += 1) {
-    await sleep(SAMPLE_MS);
-    const third = Math.floor((3 * (performance.now() - startMs)) / DURATION_MS);
-    if (third > 2) break;
-    for (const { read, thirds } of peaks) {
-      thirds[third] = Math.max(thirds[third] as number, ...cluster.nodes.map(read));
-    }
-    if (sample % SAMPLES_PER_FAULT !== 0) continue;
-    await (faults % 3 === 2 ? restartInTurn(cluster) : injectFault(cluster, random));
-    faults += 1;
-    if (faults % 10 === 0) console.log(`${faults} faults, ${clients.writes} writes`);
-  }
-  return faults;
-}
-
-const timeout = DURATION_MS + 1_800_000;
 const subject = SYNC_MODE ? `a ${SYNC_MODE} pair` : `${NODES} nodes`;
 
 it(`${MINUTES} minutes of load and faults on ${subject} lose nothing`, {
-  timeout,
+  timeout: TIMEOUT_MS,
 }, async () => {
   await using cluster = SYNC_MODE
     ? await ChaosPair.open({ arbiter: "witness", syncMode: SYNC_MODE })
     : await ChaosCluster.start({ nodes: NODES });
   const clients = new SoakClients(cluster.nodes, CLIENTS);
-  const faults = await soak(cluster, clients).finally(() => clients.stop());
+  const random = seededRandom(1);
+  await fillRetention(clients);
+  const faults = await soak
+    .run({
+      nodes: cluster.nodes,
+      clients,
+      hasFailed: () => clients.problems.length > 0,
+      disturb: (count) => (count % 3 === 2 ? restartInTurn(cluster) : injectFault(cluster, random)),
+    })
+    .finally(() => clients.stop());
   console.log(`${clients.writes} writes, ${clients.reads} reads, ${faults} faults`);
   expect(clients.problems).toEqual([]);
   await cluster.converged();
@@ -126,11 +108,4 @@ it(`${MINUTES} minutes of load and faults on ${subject} lose nothing`, {
   expect(cluster.leaderships().doubled).toEqual([]);
 });
 
-it("resources in the last third stay within 10 % of their peaks in the middle third", () => {
-  for (const { name, thirds } of peaks)
-    console.log(`${name}: ${thirds.map(Math.round).join(", ")}`);
-  for (const { name, thirds } of peaks.filter((one) => one.name in RESOURCES)) {
-    expect(thirds[2], name).toBeGreaterThan(0);
-    expect(thirds[2], name).toBeLessThanOrEqual(GROWTH_MAX * (thirds[1] as number));
-  }
-});
+it(STEADY, () => soak.expectSteady());

@@ -26,10 +26,11 @@ export const RECORDS = {
 
 const STORES = ["wal", "rollback", "log", "streamed", "renamed"];
 const CLIENTS_PER_MEMBER = 6;
-const PAUSE_MS_MAX = 20;
 const REDIAL_MS = 100;
 /** A successor can lack only the newest records, so the clients read those. */
 const RECENT = 50;
+
+const idOf = (route: string): number => Number(route.split("/")[1]);
 
 function bodyOf(route: string): string {
   const hash = createHash("sha256").update(route).digest("hex");
@@ -45,15 +46,23 @@ export class RecordClients {
   readonly #violations: string[] = [];
   readonly #stop = new AbortController();
   readonly #clients: Promise<void>[];
+  readonly #pauseMsMax: number;
   #nextId = 0;
+  #oldestId = 0;
+  #expiringId = 0;
 
-  constructor(ports: readonly number[]) {
+  constructor(ports: readonly number[], pauseMsMax = 20) {
     this.#ports = ports;
+    this.#pauseMsMax = pauseMsMax;
     this.#acknowledgements = ports.map(() => 0);
     this.#clients = ports.flatMap((_, member) =>
       Array.from({ length: CLIENTS_PER_MEMBER }, () => this.#run(member)),
     );
     onTestFinished(() => this.#stop.abort());
+  }
+
+  get writes(): number {
+    return this.#acknowledgements.reduce((sum, count) => sum + count);
   }
 
   /** Waits until a member has acknowledged 30 further writes, and returns its index. */
@@ -82,12 +91,36 @@ export class RecordClients {
     return this.#known.size;
   }
 
+  /** Reads the records from before the last call, and then deletes them. */
+  async expire(): Promise<void> {
+    [this.#oldestId, this.#expiringId] = [this.#expiringId, this.#nextId];
+    const old = [...this.#known].filter((route) => idOf(route) < this.#oldestId);
+    const read = async () => {
+      const member = await this.serving();
+      for (const route of old) this.#judge(member, route, await this.#send(member, route));
+      return true;
+    };
+    await until("the old records are read", read);
+    for (const route of old) this.#known.delete(route);
+    const remove = async () => {
+      const member = await this.serving();
+      for (const store of STORES) {
+        const response = await this.#send(member, `${store}/${this.#oldestId}`, {
+          method: "DELETE",
+        });
+        expect(response).toEqual({ status: 200, body: "" });
+      }
+      return true;
+    };
+    await until("the old records are deleted", remove);
+  }
+
   async #run(member: number): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       try {
         await this.#step(member, signal);
-        await sleep(randomInt(PAUSE_MS_MAX));
+        await sleep(randomInt(this.#pauseMsMax));
       } catch (error) {
         // `fetch` reports a refused or closed connection as a TypeError with a cause.
         const isClosed = error instanceof TypeError && error.cause !== undefined;
@@ -126,7 +159,7 @@ export class RecordClients {
   }
 
   #learn(route: string): void {
-    if (this.#known.has(route)) return;
+    if (this.#known.has(route) || idOf(route) < this.#oldestId) return;
     this.#known.add(route);
     if (this.#recent.push(route) > RECENT) this.#recent.shift();
   }

@@ -1,6 +1,7 @@
 // A web application that keeps records in several stores below `data`, with the real driver.
 //   PUT /STORE/ID stores the body      GET /STORE/ID returns it
 //   GET /STORE returns the ids of the latest writes, even while their requests are under way
+//   DELETE /STORE/ID removes the records with smaller ids
 const fs = require("node:fs");
 const { text } = require("node:stream/consumers");
 const { pipeline } = require("node:stream/promises");
@@ -17,6 +18,7 @@ function database(name, mode) {
   return {
     put: async (id, request) => insert.run(id, await text(request)),
     get: (id) => select.get(id),
+    expire: (id) => db.prepare("DELETE FROM records WHERE CAST(id AS INTEGER) < ?").run(id),
   };
 }
 
@@ -26,14 +28,23 @@ function directory(name, write) {
   return {
     put: (id, request) => write(fileOf(id), request),
     get: (id) => (fs.existsSync(fileOf(id)) ? fs.readFileSync(fileOf(id), "utf8") : undefined),
+    expire(id) {
+      for (const one of fs.readdirSync(`data/${name}`))
+        if (Number.parseInt(one, 10) < id) fs.rmSync(fileOf(one));
+    },
   };
 }
 
-/** It stays open. A line that a full disk has cut lacks its final dot. */
+/** It stays open. A rotated one has the name of its greatest id. */
 function log(name) {
-  const fd = fs.openSync(`data/${name}`, "a");
-  const lines = fs.readFileSync(`data/${name}`, "utf8").matchAll(/^(\S+) (\S+)\.$/gm);
-  const bodies = new Map([...lines].map(([, id, body]) => [id, body]));
+  const file = `data/${name}`;
+  let fd = fs.openSync(file, "a");
+  const files = () =>
+    fs.readdirSync("data").flatMap((one) => (one.startsWith(name) ? `data/${one}` : []));
+  // A line that a full disk has cut lacks its final dot.
+  const recordsOf = (one) =>
+    [...fs.readFileSync(one, "utf8").matchAll(/^(\S+) (\S+)\.$/gm)].map((line) => line.slice(1));
+  let bodies = new Map(files().flatMap(recordsOf));
   return {
     async put(id, request) {
       const body = await text(request);
@@ -41,6 +52,14 @@ function log(name) {
       bodies.set(id, body);
     },
     get: (id) => bodies.get(id),
+    expire(id) {
+      const ids = recordsOf(file).map(([one]) => Number(one));
+      if (ids.length > 0) fs.renameSync(file, `${file}.${Math.max(...ids)}`);
+      fs.closeSync(fd);
+      fd = fs.openSync(file, "a");
+      for (const one of files()) if (Number(one.slice(file.length + 1) || id) < id) fs.rmSync(one);
+      bodies = new Map(files().flatMap(recordsOf));
+    },
   };
 }
 
@@ -63,6 +82,10 @@ async function respond(request, response) {
   if (request.method === "GET") {
     const body = STORES[name].get(id);
     return response.writeHead(body === undefined ? 404 : 200).end(body);
+  }
+  if (request.method === "DELETE") {
+    STORES[name].expire(Number(id));
+    return response.end();
   }
   await STORES[name].put(id, request);
   latest[name] = [...latest[name], id].slice(-LATEST_MAX);
