@@ -86,7 +86,9 @@ export class Watchers {
     this.replicator = replicator;
     this.feed = feed;
     replicator.onEvent((event) => {
-      if (event.kind !== "state" || event.state !== "failed") return;
+      if (event.kind !== "state") return;
+      if (event.state === "stopping") this.idle.close();
+      if (event.state !== "failed") return;
       this.failure = new ReplicationError("STORAGE_FAILED", `the node stopped: ${event.reason}`);
       feed.close();
     });

@@ -1,4 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { delay } from "../../pkg/runtime/index.js";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
 import { defineStateMachine, type LeaderContext } from "../../pkg/state-machine/index.js";
 import { MachineCluster } from "../support/machine-cluster.js";
 
@@ -257,6 +259,20 @@ describe("watch", () => {
       expect(spared.seen).toMatchObject([{ command: "a" }, { command: "b" }]);
     },
   );
+
+  it.each(REPLICATED)("SM-22 %s: a slow shutdown ends a watch without an error", async (mode) => {
+    const cluster = await MachineCluster.start(journal, mode);
+    const { node } = cluster.follower;
+    const { ended } = collect(node.watch());
+    const { flush } = DefinedStateMachine.prototype;
+    const spy = vi.spyOn(DefinedStateMachine.prototype, "flush");
+    onTestFinished(() => spy.mockRestore());
+    spy.mockImplementation(function (this: unknown) {
+      return delay(cluster.time, 7_000).then(() => flush.call(this));
+    });
+    const [outcome] = await cluster.run(Promise.allSettled([ended, node.close()]));
+    expect(outcome).toEqual({ status: "fulfilled", value: undefined });
+  });
 
   it("SM-22 a migration resets the watchers that mirror the state", async () => {
     const definition = { ...journal };

@@ -22,6 +22,7 @@ export class IdleStreams {
   readonly #waiting = new Map<EndStream, number>();
   #cancelTimer: Cancel | undefined;
   #isChecking = false;
+  #isClosed = false;
 
   constructor(replicator: Pick<Replicator, "read" | "mode">, timers: Timers, level: ReadLevel) {
     this.#replicator = replicator;
@@ -32,7 +33,7 @@ export class IdleStreams {
 
   /** @returns a function to call when the stream no longer waits */
   add(end: EndStream): Cancel {
-    this.#waiting.set(end, 0);
+    if (!this.#isClosed) this.#waiting.set(end, 0);
     this.#schedule();
     return () => {
       this.#waiting.delete(end);
@@ -40,6 +41,13 @@ export class IdleStreams {
       this.#cancelTimer?.();
       this.#cancelTimer = undefined;
     };
+  }
+
+  /** Ends no further stream. A node that is stopping serves no reads, but is not cut off. */
+  close(): void {
+    this.#isClosed = true;
+    this.#waiting.clear();
+    this.#cancelTimer?.();
   }
 
   #schedule(): void {
