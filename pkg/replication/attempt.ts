@@ -12,7 +12,9 @@ export const GENERATED_MS = 0;
 
 /** @returns undefined if the id does not tell when it was created */
 export function idCreatedMs(requestId: string): number | undefined {
-  return requestId.startsWith(GENERATED_PREFIX) ? GENERATED_MS : uuidV7TimeMs(requestId);
+  if (requestId.startsWith(GENERATED_PREFIX)) return GENERATED_MS;
+  // A caller's UUID with the time 0 must not pass for a generated id.
+  return uuidV7TimeMs(requestId) || undefined;
 }
 
 /** @param createdMs - for an id that is the hash of a key: the creation time of that key */
@@ -29,4 +31,9 @@ export function keyCreatedMs(attempt: string): number | undefined {
 /** An entry without an attempt uses its id up if it is refused, so its retry is `id~2`, and so on. */
 export function roundId(requestId: string, round: number): string {
   return round === 1 ? requestId : `${requestId}~${round}`;
+}
+
+/** Inverts `roundId`, but also shortens a caller's id that only resembles a round. */
+export function firstRoundId(id: string): string {
+  return id.includes("~") ? id.replace(/~\d+$/, "") : id;
 }

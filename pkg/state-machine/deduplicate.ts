@@ -1,6 +1,7 @@
 import type { LogIndex } from "../base/index.js";
 import {
   ATTEMPTS_LEVEL,
+  firstRoundId,
   GENERATED_MS,
   idCreatedMs,
   keyCreatedMs,
@@ -83,7 +84,8 @@ export class Deduplicator<Cached, R extends Request = Request> {
     if (requestId === "") return undefined;
     // A caller's id lacks an attempt only if its node had yet to learn the level, so this test of
     // the UUID's version suffices for the ids that the replicator generates.
-    const isGenerated = attempt === undefined && requestId.length === 36 && requestId[14] === "7";
+    const isGenerated =
+      attempt === undefined && requestId.length === 36 && requestId.startsWith("-7", 13);
     if (level >= ATTEMPTS_LEVEL && !isGenerated)
       return this.#checkCallerId(index, request, isExecuted);
     if (isExecuted) return undefined;
@@ -134,7 +136,7 @@ export class Deduplicator<Cached, R extends Request = Request> {
   }
 
   #withoutRound(key: string, index: number): string {
-    const id = key.replace(/~\d+$/, "");
+    const id = firstRoundId(key);
     return id !== key && this.findApplied(id, index).key === key ? id : key;
   }
 

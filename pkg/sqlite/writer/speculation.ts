@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import { toLogIndex } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
+import { firstRoundId } from "../../replication/attempt.js";
 import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { Entry } from "../../replication/ports/index.js";
@@ -145,13 +146,14 @@ export class Speculation {
     const base = metadata.position.index;
     const endMs = this.#clock.monotonicMs() + SQLITE_LIMITS.groupMsMax;
     const group: Executed[] = [];
-    const attempts = new Map<string, string | undefined>();
+    const attempts = new Map<string, string>();
     for (const entry of entries) {
       const decoded = decodeEntry(entry);
       const command = decoded && this.#decode(decoded);
       if (group.length > 0 && !this.#canFollow(command)) break;
       if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
-      const { requestId, attempt } = decoded;
+      const requestId = firstRoundId(decoded.requestId);
+      const attempt = decoded.attempt ?? decoded.requestId;
       const isRepeated = attempts.has(requestId);
       // Whether another attempt runs depends on the outcome of the first, which is not applied yet.
       if (isRepeated && attempts.get(requestId) !== attempt) break;

@@ -167,12 +167,14 @@ describe.each([
     const { write, unlock, passWindow } = await feed(subject);
     expect([await write("round"), await write("refused", "r")]).toEqual(["refused", "refused"]);
     await unlock();
-    const ids = ["payment-17", uuidAt(0), uuidAt(1_000), uuidAt(2 * DAY_MS)];
+    const ids = ["payment-17", ...[0, 1_000, 2 * DAY_MS, -START_MS].map(uuidAt)];
+    const firstWrites = ["first write", `ord_${"7".repeat(32)}`];
     for (const [at, id] of ids.entries()) expect(await write(id, `a${at}`)).toBe("applied");
-    for (const id of ["first write", "round~2", "_auto_1"]) expect(await write(id)).toBe("applied");
+    for (const id of [...firstWrites, "round~2", "_auto_1"])
+      expect(await write(id)).toBe("applied");
     await passWindow();
     await subject.reload();
-    for (const id of [...ids, "first write", "round"])
+    for (const id of [...ids, ...firstWrites, "round"])
       expect(await write(id, "b", DAY_MS), id).toBe("COMMIT_UNKNOWN");
     expect(await write("hash of an old key", `c@${START_MS - 1}`, DAY_MS)).toBe("COMMIT_UNKNOWN");
     expect(await write("refused", "d", DAY_MS)).toBe("applied");
@@ -261,6 +263,20 @@ it("a leader of openSqlite executes a second attempt after the outcome of the fi
     leader.apply(leader.writer.speculate((one) => one.execute(entries)));
   expect(run(attempts)).toMatchObject([{ code: "CONSTRAINT_VIOLATED" }]);
   expect(run(attempts.slice(1))).toMatchObject([{ ok: true, replayed: false }]);
+});
+
+it("SM-34 a leader of openSqlite executes a round and an attempt of one request once", () => {
+  const leader = new Replica();
+  onTestFinished(() => leader.destroy());
+  const log = new Entries();
+  const insert = (value: string, ids: object) =>
+    log.plain(sqlCommand(`INSERT INTO t VALUES (${value})`), ids);
+  leader.apply([log.level(14), log.plain(command(["migrate", 1, "CREATE TABLE t (v NOT NULL)"]))]);
+  leader.apply([insert("NULL", { RequestID: "r" })]);
+  let left = [insert("1", { RequestID: "r~2" }), insert("1", { RequestID: "r", Attempt: "a" })];
+  while (left.length > 0)
+    left = left.slice(leader.apply(leader.writer.speculate((one) => one.execute(left))).length);
+  expect(readStored(leader.file, { rows: "SELECT count(*) FROM t" })).toEqual({ "rows 1": "1" });
 });
 
 it("format level 14 pins attempts and archived ids", async () => {
