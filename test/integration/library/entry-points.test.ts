@@ -203,6 +203,39 @@ it("SV-13 the streams of a member that is left alone end with LAGGING", async ()
   ]);
 });
 
+it("CL-8 a follower logs each attempt once, for a state machine and for SQLite", async () => {
+  const followerOf = async (open: (env: object) => Promise<NodeHandle>) => {
+    const nodes = await Promise.all(
+      (await clusterEnvironments("raft")).map((env) => closing(open(env))),
+    );
+    await Promise.all(nodes.map((node) => node.ready()));
+    return nodes.find(({ replicator }) => !replicator.isLeader());
+  };
+  const picky = {
+    ...list,
+    apply: (state, item, { reject }) => (item ? list.apply(state, item) : reject("INVALID", "no")),
+  };
+  const [machine, db] = await Promise.all([
+    followerOf((env) => openStateMachine(picky, { env })),
+    followerOf((env) => openSqlite({ env })),
+  ]);
+  await db.execute("CREATE TABLE t (v NOT NULL)");
+  const insert = (value: unknown, options?: object) =>
+    db.execute("INSERT INTO t VALUES (?)", [value], options);
+  for (const [node, write] of [
+    [machine, (value: unknown, options?: object) => machine.apply(value, options)],
+    [db, insert],
+  ]) {
+    await write(1);
+    const before = await node.replicator.read("LEADER");
+    const options = { requestId: "order-1" };
+    for (let count = 0; count < 40; count += 1)
+      await expect(write(null, options)).rejects.toMatchObject({ outcome: "not_applied" });
+    await write(1, options);
+    expect((await node.replicator.read("LEADER")).index - before.index).toBeLessThanOrEqual(41);
+  }
+});
+
 describe("own storage", () => {
   const openCatalogue = () =>
     storage.openObjectCatalogue({ path: path.join(dataDir, "objects.db") });

@@ -5,7 +5,7 @@ import { Deduplicator } from "../../../pkg/state-machine/deduplicate.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
 import { requires } from "../../harness/prerequisites.js";
 import { runsOf } from "../../support/lane-sampling.js";
-import { startRaft, startStandalone } from "../failover/deployments.js";
+import { startPair, startRaft, startStandalone } from "../failover/deployments.js";
 import type { ConfiguredNodes } from "../raft/configured-nodes.js";
 import { Member } from "../slowness/deployment.js";
 import { runSeed } from "./run.js";
@@ -118,6 +118,7 @@ async function contend(nodes: ConfiguredNodes, host: string, id: string, hasIds:
 it.each([
   ["a standalone node", startStandalone, "a"],
   ["a Raft follower", startRaft, "b"],
+  ["a standby", startPair, "b"],
 ])("CL-8 fifty contenders through %s write one entry for each attempt", async (_, start, host) => {
   const nodes = await start();
   const control = await contend(nodes, host, "control", false);
