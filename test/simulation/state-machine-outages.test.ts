@@ -64,7 +64,8 @@ describe.each(LAYOUTS)("$mode", (layout) => {
       for (const one of others) await one.start();
       await world.sleep(30_000);
       const states = events.filter(({ kind }) => kind === "state");
-      expect(states.map(({ state }) => state)).toEqual(["unavailable", "ready"]);
+      const outage = layout.mode === "ha_standby" ? "read_only" : "unavailable";
+      expect(states.map(({ state }) => state)).toEqual([outage, "ready"]);
       expect(states[1].at).toBe(events.findLast(({ kind }) => kind === "leader")?.at);
     }));
 
