@@ -20,7 +20,8 @@ export function fileHandlers(host: FilesHost) {
     /** @param socketFile - undefined if no output is held */
     async open(setup: FilesSetup, socketFile: string | undefined): Promise<void> {
       writers = new Writers(setup.mark);
-      // The last process may have been killed during a suspension, and `run --once` outlives it.
+      // The last node may have died during a suspension. `run --once` then continues its command,
+      // but no daemon, and only at the first such death.
       for (const pid of writers.pids()) sendSignal(pid, "SIGCONT");
       member = new FileMember(setup, host, writers);
       paths = new ListedPaths(setup);

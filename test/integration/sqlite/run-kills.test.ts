@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
 import { type Instance, missingFrom, STORES, Stores } from "../../harness/stores.js";
-import { isRunning, POLLS, type Program } from "../../harness/supervised.js";
+import { isRunning, Machine, POLLS, type Program } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
 import { repeated, repetition, scaled } from "../../support/lane-sampling.js";
 
@@ -115,6 +115,31 @@ describe("run --once", requires("linux"), () => {
     const reader = machine.once([...STORES, "rollback"]);
     const opened = await openedBy(reader).finally(() => reader.signal("SIGTERM"));
     expect(missingFrom(opened, { rollback })).toEqual([]);
+  });
+
+  it("has its daemon continued by the next node, if the last one left it suspended", async () => {
+    const machine = new Machine({ NORNICDB_FILES: "data" });
+    const application = ["sh", "-c", "echo started; exec sleep 600"];
+    await machine.run(application).prints("started");
+    const command = machine.once([
+      "setsid",
+      "-w",
+      "-f",
+      "sh",
+      "-c",
+      'echo "pid $$"; exec sleep 600',
+    ]);
+    await command.prints("pid");
+    const pid = Number(command.printed("pid")[0]);
+    try {
+      process.kill(pid, "SIGSTOP");
+      await machine.current.signal("SIGKILL");
+      await until("it is suspended", async () => isSuspended(pid));
+      await machine.run(application).prints("started");
+      expect(isSuspended(pid)).toBe(false);
+    } finally {
+      process.kill(pid, "SIGKILL");
+    }
   });
 
   it("reads one state of a busy database on an idle member", repetition(), async () => {
