@@ -21,7 +21,7 @@ import type { MemberDeps } from "./deps.js";
 import { LostDirectory, type Place, statPlace } from "./directories.js";
 import { type KnownBlocks, partsOf, wholeOf } from "./patches.js";
 import { PathReader, type PathReading, type ReadContext } from "./path-reader.js";
-import { Publisher, type Sending } from "./publisher.js";
+import { Publisher, type Sending, Unloggable } from "./publisher.js";
 import { Superseded } from "./replica-access.js";
 import { Spool } from "./spool.js";
 import type { Stager } from "./stager.js";
@@ -85,7 +85,7 @@ export class Cutter {
 
   /**
    * @returns undefined if the request has dropped it
-   * @throws Superseded; LostDirectory; ReplicationError `OVERLOADED` if the disk is full
+   * @throws Superseded; LostDirectory; Unloggable; ReplicationError `OVERLOADED` if the disk is full
    */
   async take(request: CutRequest): Promise<TakenCut | undefined> {
     const { replica, directory, faults, progress } = this.#deps;
@@ -189,7 +189,7 @@ export class Cutter {
         if (limit !== undefined) throw new Error(limitText(limit));
         cut.readings.set(file, await this.reader.read(at, stats, attempt));
       } catch (error) {
-        const isOfCut = error instanceof Superseded || error instanceof LostDirectory;
+        const isOfCut = [Superseded, LostDirectory, Unloggable].some((one) => error instanceof one);
         if (isOfCut || isDiskRefusal(error) || this.#sending.signal.aborted) throw error;
         const blank = this.reader.blank(at, stats);
         const failed = { ...blank, kind: "failed", error: error as Error } as const;

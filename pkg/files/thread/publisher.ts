@@ -1,5 +1,6 @@
+import { messageOf } from "../../base/message-of.js";
 import { isDiskRefusal, lowDiskReason } from "../../replication/core/disk-conditions.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { isTransientCode, ReplicationError } from "../../replication/errors.js";
 import { delay } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { freeBytes } from "../../runtime/node/volume.js";
@@ -7,13 +8,19 @@ import type { FileChange, FilesEntry } from "../../sqlite/format/files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps, Stay } from "./deps.js";
 
+/** FS-12: nothing that follows this change may be acknowledged. */
+export class Unloggable extends Error {}
+
+const isTransient = (error: unknown): boolean =>
+  error instanceof ReplicationError && (isTransientCode(error.code) || error.outcome === "unknown");
+
 export interface Sending extends Stay {
   isAwaited(): boolean;
   /** An attempt has failed. It is repeated unless this throws. */
   onFailure(error: unknown): void;
 }
 
-/** Packs chunks and changes into entries. Each method throws if the leader's disk is too full for one. */
+/** Packs chunks and changes into entries. Each method throws on a full disk, or a permanent error. */
 export class Publisher {
   readonly #deps: Pick<MemberDeps, "host">;
   readonly #sending: Sending;
@@ -74,13 +81,16 @@ export class Publisher {
     const bytes = Buffer.concat([...this.#chunks.values(), ...this.#ranges]);
     [this.#chunks, this.#changes, this.#ranges, this.#bytes] = [new Map(), [], [], 0];
     this.#part += Number(isPart);
-    for (;;) {
+    for (let refusals = 0; ; ) {
       signal.throwIfAborted();
       try {
         return await this.#deps.host.send(entry, bytes, { term, isAwaited: isAwaited() });
       } catch (error) {
         if (isDiskRefusal(error)) throw error;
         onFailure(error);
+        refusals += Number(!isTransient(error));
+        if (refusals === FILE_LIMITS.refusalsMax)
+          throw new Unloggable(`the log refuses its files: ${messageOf(error)}`);
       }
       await delay(systemTimers, FILE_LIMITS.retryMs, signal);
     }

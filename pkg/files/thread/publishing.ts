@@ -18,7 +18,7 @@ import type { MemberDeps, Stay } from "./deps.js";
 import { LostDirectory, type Place } from "./directories.js";
 import type { Following } from "./following.js";
 import type { PathReading } from "./path-reader.js";
-import { Publisher, type Sending } from "./publisher.js";
+import { Publisher, type Sending, Unloggable } from "./publisher.js";
 import { doubted, stampToRecord } from "./record.js";
 import { Superseded } from "./replica-access.js";
 import { Stager } from "./stager.js";
@@ -35,9 +35,6 @@ interface Waiter {
   readonly purpose: Purpose;
   readonly done: Deferred<void>;
 }
-
-/** FS-12: nothing that follows this change may be acknowledged. */
-class Unloggable extends Error {}
 
 /** The instance would keep writing to the former file, so it restarts. */
 export class ReplacedInUse extends Unloggable {}
