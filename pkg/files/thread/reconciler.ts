@@ -9,6 +9,7 @@ import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.j
 import { planPath, type Step } from "../core/plan.js";
 import type { Content, Phase, Version } from "../core/view.js";
 import { describe, FileImage } from "../disk/file-image.js";
+import { patchStates, stateOf } from "../disk/patch-states.js";
 import { ChangedMeanwhile, type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
 import { isApplied, isJournal } from "../disk/side-files.js";
 import { visibleFile } from "../disk/visible-files.js";
@@ -125,13 +126,13 @@ async function inspect(deps: MemberDeps, at: Place, pause: Pause): Promise<Found
   const found = (disk?: FileContent): Found => ({ at, stats, stamp, disk, logged, recorded });
   if (!stats?.isFile()) return found(stats && describe(at.file, stats));
   const hasStamp = recorded?.stamp === stamp.text && powerLoss.trustsStamp(stats.ctimeMs);
-  if (recorded?.content && (hasStamp || recorded.content.data === PATCHING))
-    return found(recorded.content);
+  if (recorded?.content && hasStamp) return found(recorded.content);
   const { mode, mtimeMs, ...rest } = describe(at.file, stats);
   return FileImage.use(at.file, async (image) => {
-    for (const one of [logged?.content, recorded?.content])
+    for (const one of [logged?.content, recorded?.states ? undefined : recorded?.content])
       if (isRegular(one) && one.size === image.size && (await image.beginsWith(one, pause)))
         return found({ ...one, mode, mtimeMs });
+    if (recorded?.states?.includes(await stateOf(image, pause))) return found(recorded.content);
     return found({ ...rest, mode, mtimeMs, data: LOCAL });
   });
 }
@@ -190,17 +191,19 @@ async function write(
     else if (disk !== undefined) removeContent(file);
     return;
   }
-  const beforeOverwrite = (): void => {
+  const beforeOverwrite = (states: readonly number[] = []): void => {
     const { index, source } = logged as LoggedFile;
     const patching = { kind: "file", mode: 0, mtimeMs: 0, size: 0, data: PATCHING } as const;
     // With an earlier index, so that it never counts as an edit of the log's version.
-    record.set(at, { index: index - 1, source, content: patching, stamp: "" });
+    record.set(at, { index: index - 1, source, content: patching, stamp: "", states });
   };
   powerLoss.forgetStop();
   if (isAlone && isObsolete && canPatch(found, content)) {
+    const writes = () => replica.files.writesSince(content, recorded.index);
+    const states = await patchStates(file, content, writes(), pause);
     beforeReplace();
-    beforeOverwrite();
-    return patchContent(file, content, replica.files.writesSince(content, recorded.index), pause);
+    beforeOverwrite(states);
+    return patchContent(file, content, writes(), pause);
   }
   createParents(at.listed.absolute, at.path);
   const chunkOf = chunkSource(deps, at, content, pause);

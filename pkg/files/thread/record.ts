@@ -14,6 +14,8 @@ export interface RecordedFile {
   readonly content?: FileContent | undefined;
   /** See `stampToRecord`. */
   readonly stamp: string;
+  /** During a patch in place: see `patchStates`. */
+  readonly states?: readonly number[];
 }
 
 /** A stamp that does not stand for the content yet matches no file, but still has the inode. */

@@ -7,6 +7,7 @@ import { PowerLoss } from "../../../pkg/files/thread/power-loss.js";
 import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
+import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
 import { requires } from "../../harness/prerequisites.js";
 import { override } from "../../simulation/accidents/override.js";
 import { runsOf } from "../../support/lane-sampling.js";
@@ -95,6 +96,22 @@ describe("before a commit", () => {
     },
   );
 
+  it.each([
+    ["with its cut", 1, new ReplicationError("TOO_LARGE", "no entry fits")],
+    ["before its cut", 9 * 2 ** 20, new Error("no entry fits")],
+  ])(
+    "FS-12 a permanent error for a file that is sent %s ends the instance",
+    async (_, size, error) => {
+      limit({ retryMs: 1 });
+      const { log, leader } = await pair();
+      log.beforeSend = () => Promise.reject(error);
+      leader.write("data/a", randomBytes(size));
+      await expect(leader.member.barrier("response")).rejects.toThrow("no entry fits");
+      expect(leader.failures).toEqual(["the log refuses its files: no entry fits"]);
+      await expect(leader.lead()).rejects.toThrow("no entry fits");
+    },
+  );
+
   it("replicates a listed file, and a directory that appears later", async () => {
     const { leader, follower } = await pair({}, { listed: ["home/key", "uploads"] });
     for (const text of ["one", "two"]) {
@@ -167,6 +184,41 @@ describe("no file is lost", () => {
     expect(leader.tree()).toEqual({ "data/config": "edited", "data/added": "added" });
     expect(follower.setAside()).toContain("data/config: old");
     expect((await follower.member.status()).setAside).toEqual([]);
+  });
+
+  it.each([
+    ["is overwritten", () => {}, 0],
+    ["is set aside if it was replaced", (file) => fs.writeFileSync(file, "edited"), 1],
+    ["is set aside if it was edited", (file) => fs.writeFileSync(file, "x", { flag: "r+" }), 1],
+  ])("FS-1 a file whose patch a crash has interrupted %s", async (_, change, count) => {
+    const bytes = Buffer.alloc(1_000_000, "a");
+    const { leader, follower } = await pair({ "data/a": bytes });
+    follower.stop();
+    const patch = async (offsets: number[]) => {
+      const descriptor = fs.openSync(leader.at("data/a"), "r+");
+      for (const offset of offsets) fs.writeSync(descriptor, "changed", offset);
+      fs.closeSync(descriptor);
+      await leader.commit();
+    };
+    await patch([0, 5_000, 600_000, bytes.length - 3, bytes.length + 9_000]);
+    const { writesSince } = LoggedFiles.prototype;
+    const isBegun = () => fs.readFileSync(follower.at("data/a"))[5_000] !== bytes[5_000];
+    const restore = override(LoggedFiles.prototype, {
+      *writesSince(...args) {
+        for (const write of writesSince.apply(this, args)) {
+          if (isBegun()) throw new Error("the node crashes");
+          yield write;
+        }
+      },
+    });
+    await follower.open().idle().finally(restore);
+    follower.kill();
+    expect([isBegun(), follower.tree()["data/a"][600_000]]).toEqual([true, "a"]);
+    change(follower.at("data/a"));
+    const left = `data/a: ${follower.tree()["data/a"]}`;
+    await patch([300_000]);
+    expect((await follower.follow()).tree()["data/a"] === leader.tree()["data/a"]).toBe(true);
+    expect(follower.setAside().map((one) => one === left)).toEqual(Array(count).fill(true));
   });
 
   it("FS-1 a version whose entry a restore has dropped is set aside", async () => {
