@@ -112,7 +112,13 @@ const CHECKS: Readonly<Record<string, Check>> = {
     modifies: fs.existsSync(from as string) && !(Number(mode) & COPYFILE_EXCL),
     size: sizeOfSource(from),
   })),
-  cp: at(1, () => ({ creates: "with parents", modifies: true })),
+  cp: at(1, ([from, , options]) => {
+    const source = attempt(() => fs.lstatSync(from as string));
+    const mayReplace = Object(options).force !== false;
+    return source
+      ? { creates: "with parents", modifies: (to) => mayReplace || to.isDirectory() }
+      : {};
+  }),
   mkdir: at(0, ([, options]) => ({
     creates: Object(options).recursive ? "with parents" : true,
     isOfEntry: true,

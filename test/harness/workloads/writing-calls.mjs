@@ -41,6 +41,8 @@ export const UNCHANGING = [
   ["writeFile", "/dev/null", "x"],
   ["writeFile", null, "x"],
   ["copyFile", "missing", "@/new"],
+  ["cp", "missing", "@/new"],
+  ["cp", "source", "@/file", { force: false }],
   ["mkdir", "@/empty"],
   ["mkdir", "@/empty", { recursive: true }],
   ["rename", "@/missing", "@/new"],
