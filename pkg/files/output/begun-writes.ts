@@ -40,7 +40,8 @@ export function trackBegunWrites(): void {
   }
   const { prototype } = fs.WriteStream;
   track(prototype, "_construct", (stream) => {
-    if (isReplicated(stream.path)) replicatedStreams.add(stream);
+    const file = stream.path ?? `/proc/self/fd/${Reflect.get(stream, "fd")}`;
+    if (isReplicated(file)) replicatedStreams.add(stream);
     return replicatedStreams.has(stream);
   });
   for (const name of ["_write", "_writev"])

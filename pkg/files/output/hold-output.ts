@@ -33,4 +33,11 @@ function flushBeforeBlocking(link: OutputLink): void {
   };
   for (const name of ["spawnSync", "execSync", "execFileSync"] as const)
     Reflect.set(children, name, new Proxy(children[name] as () => unknown, { apply }));
+  process.kill = new Proxy(process.kill, {
+    apply(original, self, args) {
+      const [pid, signal] = args;
+      if ([0, process.pid].includes(Math.abs(pid)) && signal !== 0) link.flush();
+      return Reflect.apply(original, self, args);
+    },
+  });
 }

@@ -1,5 +1,6 @@
 /** Sends the writes of every connection through a `SocketQueue`. */
 
+import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import type { OutputLink } from "./link.js";
@@ -16,9 +17,11 @@ import {
 const QUEUE = Symbol("held output");
 /** On a socket that was connected to an address. */
 const IS_DIALLED = Symbol("dialled");
+/** On a handle that came from another process. */
+const IS_RECEIVED = Symbol("received");
 
 type HeldSocket = SocketInternals & { [IS_DIALLED]?: true };
-type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue };
+type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue; [IS_RECEIVED]?: true };
 
 export function holdSockets(link: OutputLink): void {
   const prototype = Socket.prototype as HeldSocket;
@@ -48,15 +51,47 @@ export function holdSockets(link: OutputLink): void {
       error || !this._handle ? callback(error) : endNow.call(this, callback),
     );
   };
+  followPassedSockets(link);
   orderTlsAfterPlainText();
   routeHttp2ThroughSockets();
 }
 
 /** Standard streams, and the pipes to children, are sockets too. */
 function isConnection(socket: HeldSocket): boolean {
-  const kind = socket._handle?.constructor.name;
-  if (kind === "Pipe") return Boolean(socket.server ?? socket[IS_DIALLED]);
+  const handle: HeldHandle | null = socket._handle;
+  const kind = handle?.constructor.name;
+  if (kind === "Pipe") return Boolean(socket.server ?? socket[IS_DIALLED] ?? handle?.[IS_RECEIVED]);
   return (kind === "TCP" || kind === "TLSWrap") && !socket._isStdio;
+}
+
+/**
+ * A connection can pass to another process, with a message or as a standard stream. That process
+ * would overtake the output that is held here, and must not take a Unix socket for a pipe.
+ */
+function followPassedSockets(link: OutputLink): void {
+  const flushFor = (passed: readonly unknown[]): void => {
+    if (passed.some((one) => Object(one)._handle?.[QUEUE]?.isEmpty === false)) link.flush();
+  };
+  const follow = (channel: EventEmitter & { _send?: (...args: unknown[]) => boolean }): void => {
+    const { _send: send } = channel;
+    if (send === undefined) return;
+    channel._send = function (...args) {
+      flushFor([args[1]]);
+      return send.apply(this, args);
+    };
+    channel.prependListener("internalMessage", (_, handle?: HeldHandle) => {
+      if (handle) handle[IS_RECEIVED] = true;
+    });
+  };
+  const { prototype } = process.getBuiltinModule("node:child_process").ChildProcess;
+  const spawn = Reflect.get(prototype, "spawn");
+  Reflect.set(prototype, "spawn", function (this: EventEmitter, options: unknown) {
+    flushFor([Object(options).stdio].flat());
+    const result = spawn.call(this, options);
+    follow(this);
+    return result;
+  });
+  follow(process);
 }
 
 /** A handshake is written natively, and would overtake held text, such as a PROXY header. */

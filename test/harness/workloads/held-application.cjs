@@ -25,8 +25,10 @@ const onConnection = (socket) =>
 const http = (handler = onRequest) => require("node:http").createServer(handler);
 
 if (!isMainThread) listen("worker", http());
-else if (process.send) listen("child", http());
-else {
+else if (process.send) {
+  listen("child", http());
+  process.on("message", (_, socket) => onConnection(socket));
+} else {
   fs.mkdirSync("data", { recursive: true });
   console.log(`stored ${fs.readdirSync("data").join()}`);
   listen("http", http());
@@ -48,5 +50,7 @@ else {
       });
   listen("fetch", net.createServer(callBack));
   new Worker(__filename);
-  fork(__filename);
+  const child = fork(__filename);
+  const passing = net.createServer({ pauseOnConnect: true }, (socket) => child.send("", socket));
+  listen("passed", passing, `${process.env.SOCKETS}/${process.pid}-passed`);
 }

@@ -16,6 +16,7 @@ const secure = { key: process.env.KEY, cert: process.env.CERTIFICATE };
 const trusting = { host, ca: process.env.AUTHORITY };
 const hashOf = (bytes) => createHash("sha1").update(bytes).digest("hex");
 const pieces = (count) => Array.from({ length: count }, (_, at) => Buffer.alloc(50_001, at));
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 const closed = (socket) => new Promise((done) => socket.on("error", () => {}).on("close", done));
 
 async function listen(server) {
@@ -151,11 +152,33 @@ const CASES = {
   },
   "process.exit": () => afterChild("process.exit()"),
   "an uncaught exception": () => afterChild("throw new Error()"),
+  "a signal to itself": () => afterChild("process.kill(process.pid)"),
+  async "process.exit after writes in two turns, in TLS"() {
+    const server = tls.createServer(secure);
+    const options = JSON.stringify({ ...trusting, port: await listen(server) });
+    const script = `const socket = require("tls").connect(${options}).once("data", () =>
+      socket.write("a", () => setImmediate(() => socket.write("b", () => process.exit()))))`;
+    spawn(process.execPath, ["-e", script], { stdio: "ignore" });
+    const [socket] = await once(server, "secureConnection");
+    socket.write("begin");
+    return text(socket);
+  },
   "an unreferenced socket": () => afterChild("socket.unref()"),
   async "a socket that is sent to a child"() {
     const [socket, peer] = await pair();
+    const child = fork(__filename);
+    await once(child, "message");
     socket.write("parent, ");
-    fork(__filename).send("", socket);
+    child.send("", socket);
+    block(100);
+    return text(peer);
+  },
+  async "a socket that is the output of a child"() {
+    const [socket, peer] = await pair();
+    socket.write("parent, ");
+    spawn("echo", ["child"], { stdio: ["ignore", socket, "ignore"] });
+    block(100);
+    socket.destroy();
     return text(peer);
   },
   async "pipelined requests, and a client that has ended"() {
@@ -176,5 +199,5 @@ async function main() {
   console.log("finished");
 }
 
-if (process.send) process.once("message", (_, socket) => socket.end("child"));
+if (process.send) process.once("message", (_, socket) => socket.end("child")).send("ready");
 else void main();

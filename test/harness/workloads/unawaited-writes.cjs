@@ -14,6 +14,7 @@ const WRITES = {
     stream.write("b");
     stream.end("c");
   },
+  descriptor: (file) => fs.createWriteStream(null, { fd: fs.openSync(file, "w") }).end("abc"),
   callback: (file) => fs.writeFile(file, "abc", () => {}),
   promise: (file) => fs.promises.appendFile(file, "abc"),
   blocked: (file) => fs.promises.writeFile(file, "abc"),

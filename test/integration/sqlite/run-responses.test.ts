@@ -38,6 +38,7 @@ const overSocket = (socket: Socket, name: string, onByte: () => void) =>
   socket.on("error", ignore).once("data", onByte).write(name);
 const overHttp: Client = (port, name, onByte) =>
   overSocket(connect(+port, host), `GET /${name} HTTP/1.1\r\nHost: a\r\n\r\n`, onByte);
+const overUnixSocket: Client = (file, name, onByte) => overSocket(connect(file), name, onByte);
 const overHttp2 =
   (scheme: string): Client =>
   (port, name, onByte) =>
@@ -53,7 +54,8 @@ const CLIENTS: Readonly<Record<string, Client>> = {
   h2c: overHttp2("http"),
   h2: overHttp2("https"),
   tls: (port, name, onByte) => overSocket(connectTls({ host, port: +port, ca }), name, onByte),
-  unix: (file, name, onByte) => overSocket(connect(file), name, onByte),
+  unix: overUnixSocket,
+  passed: overUnixSocket,
   websocket(port, name, onByte) {
     const socket = new WebSocket(`ws://${host}:${port}`).on("error", ignore);
     socket.on("open", () => socket.send(name)).once("message", onByte);
@@ -138,7 +140,7 @@ for (const version of ["own", ...NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))])
     it("HO-7 a response waits for the writes that have begun", requires("linux"), async () => {
       const [machine] = await machinesOf("standalone", { UV_THREADPOOL_SIZE: "1" });
       const command = [node, workload("unawaited-writes.cjs")];
-      const names = ["stream", "callback", "promise", "blocked"];
+      const names = ["stream", "descriptor", "callback", "promise", "blocked"];
       machine.run(command);
       for (const name of names) {
         const { address } = await listenerOf([machine], "http");
@@ -150,7 +152,7 @@ for (const version of ["own", ...NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))])
       }
       await listenerOf([machine], "http");
       const stored = names.map((name) => machine.at(`data/${name}`)).filter(existsSync);
-      expect(stored.map((file) => readFileSync(file, "utf8"))).toEqual(["abc", "abc", "abc"]);
+      expect(stored.map((file) => readFileSync(file, "utf8"))).toEqual(Array(4).fill("abc"));
     });
 
     if (!isOwn)
