@@ -1,7 +1,7 @@
 /**
  * What clients of the surviving nodes see when the leader goes away, with default timings. A write
  * and a strong read start every 10 ms, and are never retried. SIGSTOP stands for a machine that
- * fails silently. The previous release and etcd run in alternating rounds.
+ * fails silently. The systems alternate with etcd.
  * BENCH_ROUNDS sets the rounds, and BENCH_CASES selects rows such as `pair, SIGKILL`.
  */
 import type { ChildProcess } from "node:child_process";
@@ -10,8 +10,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Topology } from "../../cmd/testing/launcher/index.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
 import { startEtcd } from "./support/etcd-cluster.js";
 import { benchCluster, waitFor } from "./support/processes.js";
 import { type Figures, median, saveResults } from "./support/report.js";
@@ -56,12 +54,8 @@ async function errorOf(url: string, method: string, body?: object): Promise<stri
   }
 }
 
-async function startOurs(
-  folder: string,
-  topology: Topology,
-  program?: string,
-): Promise<Deployment> {
-  const cluster = await benchCluster(folder, IDS, topology, {}, program);
+async function startOurs(folder: string, topology: Topology): Promise<Deployment> {
+  const cluster = await benchCluster(folder, IDS, topology);
   await Promise.all(IDS.map((id) => cluster.launch(id)));
   const members = topology.mode === "ha_standby" ? topology.members : IDS;
   const leader = await waitFor("a leader", () => cluster.findLeader(members));
@@ -100,13 +94,10 @@ type Start = (folder: string) => Promise<Deployment | undefined>;
 
 const RAFT: Topology = { mode: "raft", voters: IDS };
 const PAIR: Topology = { mode: "ha_standby", members: ["n1", "n2"], witness: "n3" };
-const previous = () => buildReleased(process.cwd());
 
 const SYSTEMS: Record<string, Start> = {
   raft: (folder) => startOurs(folder, RAFT),
-  [`raft at ${PREVIOUS_RELEASE}`]: async (folder) => startOurs(folder, RAFT, await previous()),
   pair: (folder) => startOurs(folder, PAIR),
-  [`pair at ${PREVIOUS_RELEASE}`]: async (folder) => startOurs(folder, PAIR, await previous()),
   etcd: startPeer,
 };
 

@@ -194,6 +194,7 @@ export async function run(): Promise<void> {
     if (CASES.test("backup")) add(await measureBackup(path.join(home, "backup")));
     if (CASES.test("replace")) add(await measureReplacements(path.join(home, "replace")));
     if (CASES.test("scale")) add(...(await measureScales(home)));
+    else if (CASES.test("start")) add(await measureScale(path.join(home, "start"), FILES));
     saveResults("files", rows);
     checkLimits(rows);
   } finally {

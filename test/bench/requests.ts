@@ -25,7 +25,7 @@ const VOTERS = ["a", "b", "c"];
 const START_MS_MAX = 60_000;
 const BASE = "PostgreSQL";
 
-const LISTED = { NORNICDB_FILES: "data", NORNICDB_SQLITE_FILE: undefined };
+const LISTED = { NORNICDB_FILES: "data" };
 const CLUSTERS: Readonly<Record<string, NodeJS.ProcessEnv>> = {
   "listed, WAL": { ...LISTED, BENCH_JOURNAL: "WAL" },
   "listed, rollback journal": { ...LISTED, BENCH_JOURNAL: "DELETE" },

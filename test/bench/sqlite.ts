@@ -1,4 +1,4 @@
-/** openSqlite against dqlite, the previous release, the key-value example and plain better-sqlite3. */
+/** openSqlite against dqlite, the key-value example and plain better-sqlite3. */
 
 import { type ChildProcess, fork, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -6,7 +6,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { buildReleased } from "../harness/released.js";
 import { interleave, type Measured } from "./support/closed-loop.js";
 import { spawnMember, startMembers } from "./support/members.js";
 import { type Figures, printTable, saveResults } from "./support/report.js";
@@ -16,11 +15,10 @@ const VOTERS = ["a", "b", "c"];
 const CASES: Readonly<Record<string, readonly string[]>> = {
   "openSqlite write, 64": [
     "dqlite write, 64",
-    "previous write, 64",
     "key-value write, 64",
     "plain write, synchronous=FULL",
   ],
-  "openSqlite write, 1": ["dqlite write, 1", "previous write, 1"],
+  "openSqlite write, 1": ["dqlite write, 1"],
   "openSqlite transaction, 1": ["dqlite transaction, 1"],
   "openSqlite read, ONE": ["plain read"],
   "openSqlite read, LEADER": ["plain read"],
@@ -38,13 +36,9 @@ async function request<T>(node: ChildProcess, name: string): Promise<T> {
 }
 
 async function startCluster(home: string, kind: string): Promise<Subject> {
-  const lib =
-    kind === "previous"
-      ? path.join(await buildReleased(process.cwd()), "../../../lib")
-      : "dist/lib";
   const addresses = await loopbackAddresses(VOTERS);
   const nodes = VOTERS.map((id) =>
-    fork(new URL("./support/sqlite-node.js", import.meta.url), [kind, lib], {
+    fork(new URL("./support/sqlite-node.js", import.meta.url), [kind], {
       serialization: "advanced",
       env: nodeEnvironment(
         { mode: "raft", voters: VOTERS },

@@ -16,6 +16,9 @@ export const UNDER_RUN = [
   ...["run", "--", process.execPath, ...PLAIN],
 ];
 
+/** The example keeps its database and its uploads there. */
+export const LISTED = { NORNICDB_FILES: "storage" };
+
 const children = new Set<ChildProcess>();
 
 function launch(
@@ -33,8 +36,7 @@ function launch(
 }
 
 export function startApplication(args: readonly string[], cwd: string, env: NodeJS.ProcessEnv) {
-  const file = { DATABASE_FILE: "app.db", NORNICDB_SQLITE_FILE: "app.db" };
-  return launch(process.execPath, args, cwd, { ...file, ...env });
+  return launch(process.execPath, args, cwd, env);
 }
 
 export interface Upstream {

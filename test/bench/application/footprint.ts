@@ -4,7 +4,15 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
 import { type Figures, median } from "../support/report.js";
-import { applicationOf, PLAIN, send, startApplication, stop, UNDER_RUN } from "./example.js";
+import {
+  applicationOf,
+  LISTED,
+  PLAIN,
+  send,
+  startApplication,
+  stop,
+  UNDER_RUN,
+} from "./example.js";
 
 const POLL_MS = 10;
 const START_MS_MAX = 60_000;
@@ -18,7 +26,8 @@ async function startOnce(directory: string, isUnderRun: boolean, round: number) 
   const [port = 0] = await freePorts(1);
   const spawnedMs = performance.now();
   let commandMs = spawnedMs;
-  const child = startApplication(isUnderRun ? UNDER_RUN : PLAIN, directory, { PORT: `${port}` });
+  const env = { ...LISTED, NORNICDB_LOG_LEVEL: "info", PORT: `${port}` };
+  const child = startApplication(isUnderRun ? UNDER_RUN : PLAIN, directory, env);
   child.stderr.on("data", (data: Buffer) => {
     if (data.includes("application_started")) commandMs = performance.now();
   });
@@ -27,6 +36,7 @@ async function startOnce(directory: string, isUnderRun: boolean, round: number) 
     await sleep(POLL_MS);
   }
   const servedMs = performance.now();
+  if (isUnderRun && commandMs === spawnedMs) throw new Error("`run` has not logged the start");
   for (let at = 0; at < WRITES; at += 1)
     if ((await send(port, `/${round}-${at}`, "Ada")) === undefined)
       throw new Error("a write failed");

@@ -6,6 +6,7 @@ import { benchCluster, waitFor } from "../support/processes.js";
 import { type Figures, median } from "../support/report.js";
 import {
   applicationOf,
+  LISTED,
   send,
   startApplication,
   startProxy,
@@ -67,7 +68,7 @@ async function startMembers(home: string, ports: readonly number[]): Promise<Mem
   return IDS.map((id, at) => {
     const [port = 0, adminPort = 0] = ports.slice(2 * at);
     const own = { PORT: `${port}`, NORNICDB_ADMIN_ADDR: `127.0.0.1:${adminPort}` };
-    const env = { ...cluster.environmentOf(id), ...own };
+    const env = { ...cluster.environmentOf(id), ...LISTED, ...own };
     const start = () => startApplication(UNDER_RUN, `${cluster.folder(id)}-application`, env);
     return { id, port, adminPort, start, process: start() };
   });

@@ -42,7 +42,7 @@ export class Member {
 
   constructor(directory: string, env: Environment, workload = "") {
     this.directory = directory;
-    this.#env = env;
+    this.#env = { ...env, NORNICDB_SQLITE_FILE: "app.db" };
     mkdirSync(path.join(directory, "uploads"), { recursive: true });
     symlinkSync(path.resolve("node_modules"), path.join(directory, "node_modules"));
     writeFileSync(path.join(directory, "app.cjs"), APPLICATION + workload);
@@ -74,7 +74,7 @@ export class Member {
   }
 
   async nornicctl(...args: string[]): Promise<void> {
-    const env = { ...process.env, ...this.#env, NORNICDB_SQLITE_FILE: "app.db" };
+    const env = { ...process.env, ...this.#env };
     const program = path.resolve("dist/cmd/nornicctl/main.js");
     await promisify(execFile)(process.execPath, [program, ...args], { cwd: this.directory, env });
   }

@@ -19,11 +19,11 @@ const WRITE = "INSERT INTO items (value) VALUES (?)";
 const READ = "SELECT * FROM items WHERE id = ?";
 const value = "v".repeat(100);
 const { env } = process;
-const [kind, lib] = process.argv.slice(2);
+const [kind] = process.argv.slice(2);
 
 type Cases = Record<string, () => unknown>;
 
-const built = (name: string) => import(pathToFileURL(`${lib}/${name}.js`).href);
+const built = (name: string) => import(pathToFileURL(`dist/lib/${name}.js`).href);
 let sequence = 0;
 const nextKey = (): number => (sequence++ * 7_919) % KEYS;
 

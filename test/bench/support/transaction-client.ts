@@ -15,6 +15,7 @@ const target = process.argv[2] as string;
 const SCHEMA: readonly Step[] = [
   ["CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER, note TEXT)", []],
   ["CREATE TABLE history (account INTEGER, amount INTEGER, note TEXT)", []],
+  ["CREATE TABLE blobs (value BYTEA)", []],
   [
     `WITH RECURSIVE n(id) AS (SELECT 1 UNION ALL SELECT id + 1 FROM n WHERE id < ${ROWS})
      INSERT INTO accounts SELECT id, 0, '${"x".repeat(80)}' FROM n`,

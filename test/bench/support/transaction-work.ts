@@ -1,8 +1,12 @@
 /** The units of work of the `transactions` benchmark. */
 
+import { randomBytes } from "node:crypto";
+
 export type Step = readonly [sql: string, values: unknown[]];
 
 export const ROWS = 10_000;
+
+const BLOB = randomBytes(1_000_000);
 
 let sequence = 0;
 const nextId = (): number => 1 + ((sequence++ * 7_919) % ROWS);
@@ -18,4 +22,5 @@ export const WORK: Readonly<Record<string, () => Step[]>> = {
   "5 reads": () => times(5, read),
   "30 statements": () => times(5, read, read, read, read, update, insert),
   "2,000 inserts": () => times(2_000, insert),
+  "1 blob of 1 MB": () => [["INSERT INTO blobs VALUES (?)", [BLOB]]],
 };
