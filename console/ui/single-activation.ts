@@ -4,10 +4,12 @@
  */
 export function ignoreRepeatedActivation(): void {
   const guard = (event: MouseEvent | KeyboardEvent) => {
-    const isAction = (event.target as Element).closest("button:not(.square)") !== null;
+    const target = event.target as Element;
+    const isAction = target.closest("button:not(.square)") !== null;
+    const submits = isAction || target.matches("input");
     const isRepeated =
       "key" in event
-        ? event.repeat && event.key === "Enter" && (isAction || event.ctrlKey || event.metaKey)
+        ? event.repeat && event.key === "Enter" && (submits || event.ctrlKey || event.metaKey)
         : isAction && event.detail > 1;
     if (!isRepeated) return;
     event.preventDefault();

@@ -432,6 +432,32 @@ describe("the console in Chromium", requires("chromium"), () => {
       expect(requests).toHaveLength(2);
     });
 
+    it("takes a held Enter key as one action", async () => {
+      const page = await browser.open(node.url);
+      const requests: string[] = [];
+      page.on("request", (one) => requests.push(...(/whoami|tag=/.exec(one.url()) ?? [])));
+      const hold = async (shown: string) => {
+        await page.keyboard.down("Enter");
+        await sees(page, shown);
+        await page.keyboard.down("Enter");
+        await page.keyboard.up("Enter");
+      };
+      await page.getByLabel("Password or token").fill("wrong");
+      requests.length = 0;
+      await hold("Sign-in failed");
+      await signIn(page, "", TOKENS.admin);
+      await typeStatement(page, "CREATE (:Held)");
+      await button(page, "Run").focus();
+      await hold("1 node created");
+      await typeStatement(page, "CREATE (:Held), (:Held)");
+      await page.keyboard.down("Control");
+      await hold("2 nodes created");
+      await page.keyboard.up("Control");
+      await runStatement(page, "MATCH (n:Held) RETURN 'found ' + count(n)");
+      await sees(page.getByRole("cell"), "found 3");
+      expect(requests).toEqual(["whoami", "whoami", "tag=", "tag=", "tag="]);
+    });
+
     it("shows a transaction's age, and does not terminate its connection's next one", async () => {
       const sql = new pg.Client({
         host: "127.0.0.1",
