@@ -45,6 +45,8 @@ export interface TextStyle {
   /** Called for a value that is read as UTC, because neither it nor `timezone` names a zone. */
   readonly onAssumedUtc?: ((type: "datetime" | "time") => void) | undefined;
   readonly crs?: string | undefined;
+  /** A `date` may be written as its midnight, as pandas does in JSON. */
+  readonly allowsMidnight?: boolean;
 }
 
 /**
@@ -109,6 +111,7 @@ function parsePoint(text: string, crs: string | undefined): Value {
 
 function parseInstant(text: string, type: Temporal["kind"], style: TextStyle): Value {
   if (type === "duration") return parseTemporal(type, text);
+  if (type === "date" && style.allowsMidnight) text = text.replace(/T00:00:00(\.0+)?Z?$/, "");
   const iso = type.includes("date")
     ? isoDate(text, style.dateOrder).replace(/^(\S+) (?=\d)/, "$1T")
     : isoTime(text);

@@ -54,6 +54,39 @@ describe("JSON records", () => {
     expect(await node.content()).toEqual(expected);
   });
 
+  it.each([
+    [
+      "numbers as names",
+      "--header id,a,b,c",
+      "id,a,b,c\nNO,1,2,x",
+      '{"country":"NO","2021":1,"2020":2,"\\"":"x"}',
+    ],
+    ["an integer as null", "--null -9", "id,n\n1,-9\n2,3", '{"id":1,"n":-9}{"id":2,"n":3}'],
+    ["a float as null", "--null 9.0", "id,n\n1,9.0\n2,3", '{"id":1,"n":9.0}{"id":2,"n":3}'],
+    [
+      "floats among strings",
+      "--id id",
+      "id,n,s\n1,1.0,1.0\n2,N/A,x",
+      '{"id":1,"n":1.0,"s":1.0}{"id":2,"n":"N/A","s":"x"}',
+    ],
+    [
+      "dates as midnight",
+      "--header id,d:date",
+      "id,d\n1,1815-12-10",
+      '[{"id":1,"d":"1815-12-10T00:00:00.000"}]',
+    ],
+    ["strings in another file", "--nodes N=o.json", "id,zip\n1,10001", '[{"id":1,"zip":10001}]'],
+  ])("give the graph of the equivalent CSV with %s", async (_, options, csv, json) => {
+    const other = { "o.json": '[{"id":2,"zip":"K1A"}]', "o.csv": "id,zip\n2,K1A" };
+    const files = { "n.csv": csv, "n.json": json, ...other };
+    const line = `--nodes N=n.json ${options}`;
+    expect(await node.import(line.replaceAll(".json", ".csv"), files)).not.toMatch(/^failed/);
+    const expected = await node.content();
+    await node.clear();
+    expect(await node.import(line)).not.toMatch(/^failed/);
+    expect(await node.content()).toEqual(expected);
+  });
+
   it("keep strings, lists and maps, also when they are imported again", async () => {
     const records = [
       { id: "1", zip: "10001", tags: ["a", "b;c"], geo: { $ref: 1.5 }, some: "x" },
@@ -100,7 +133,7 @@ describe("JSON records", () => {
   it("take the stored types, and a header that renames them", async () => {
     await node.graph.query("CREATE (:N {id: 1, day: date('2026-01-31'), price: 7.0})");
     await node.import("--nodes N=n.json --header id,day,price", {
-      "n.json": '[{"key":2,"when":"2026-02-01","price":8}]',
+      "n.json": '[{"key":2,"when":"2026-02-01T00:00:00.000","price":8}]',
     });
     const [, added] = await properties();
     expect(added).toEqual({ id: 2, day: { $date: "2026-02-01" }, price: { $float: 8 } });
@@ -122,6 +155,8 @@ describe("JSON records", () => {
 
   it.each([
     ['{"id":{"0":1},"name":{"0":"Ada"}}', 'orient "columns"', 'orient="records"'],
+    ['{"id":{"0":1},"type":{"0":"a"}}', 'orient "columns"', 'orient="records"'],
+    ['{"type":"FeatureCollection","features":[{"id":1}]}', "a list of records", "jq .features"],
     ['{"0":{"id":1},"1":{"id":2}}', 'orient "index"', 'orient="records"'],
     ['{"columns":["id"],"index":[0],"data":[[1]]}', 'orient "split"', 'orient="records"'],
     ['{\n "schema":{"fields":[]},\n "data":[{"id":1}]\n}', 'orient "table"', "jq .data"],
@@ -145,6 +180,8 @@ describe("JSON records", () => {
     ["--nodes N=d.json", '[{"id":1},{"id":2', "it is truncated"],
     ["--nodes N=d.json", "", "it is empty"],
     ["--nodes N=d.json --delimiter ;", '[{"id":1}]', "does not apply to JSON records"],
+    ["--nodes N=d.json --ignore-extra-columns", '[{"id":1}]', "does not apply to JSON records"],
+    ["--nodes N=d.json --header d:date", '[{"d":"2026-01-31T00:00:00.001"}]', "not a valid date"],
     ["--nodes N=d.json --header a,b", '[{"id":1}]', 'it has no field "a"'],
     ["--nodes N=d.json", '// people\n[{"id":1}]', "line 1: it is not JSON"],
     ["--table t d.json", '[{"id":1}]', "--table reads CSV"],

@@ -160,6 +160,7 @@ export class CsvGraphInput implements GraphInput {
       return { ...column, stored, isKey: this.#isInKey(column.name) };
     });
     const surveyed = await this.#surveyColumns(open);
+    const allowsMidnight = !(this.table instanceof CsvTable);
     const [common, other] = new Set([...surveyed.values()].flatMap((one) => one.decimal ?? []));
     this.properties = this.roles.properties.map((column) => {
       const { at, name, isList = false, dimensions, options } = column;
@@ -172,7 +173,7 @@ export class CsvGraphInput implements GraphInput {
           `${ASSUMED_UTC}; the header ${name}:${zoned}{timezone:+01:00} names another`,
         );
       const { timezone, crs } = options;
-      const style = { decimal: separator, dateOrder, timezone, crs, onAssumedUtc };
+      const style = { decimal: separator, dateOrder, timezone, crs, onAssumedUtc, allowsMidnight };
       const declared = this.#declaredType(column);
       const type = declared ?? own?.type ?? "string";
       const mayBeJson =

@@ -5,7 +5,7 @@ import { incompleteError, inputError, RecordError, shown } from "../errors.js";
 import { extensionOf } from "../file-format.js";
 import { fromApoc, isMap } from "../import/apoc-values.js";
 import type { ImportRun } from "../import/import-run.js";
-import { firstRecord, parseRecord, splitRecords } from "../import/json-records.js";
+import { fieldNames, firstRecord, parseRecord, splitRecords } from "../import/json-records.js";
 import type { InputFile } from "../input-file.js";
 import { FORMAT_NAME } from "../jsonl.js";
 import { TRANSFER_LIMITS } from "../limits.js";
@@ -23,6 +23,13 @@ const FIELDS_MAX = 4_096;
 type NumberKind = "long" | "wide" | "whole" | "double";
 /** `numbers` and `dates` are strings that look like them. */
 type Kind = NumberKind | "string" | "numbers" | "dates" | "boolean" | "json" | "other";
+
+interface ParsedRecord {
+  readonly file: string;
+  readonly line: number;
+  readonly text: string;
+  readonly record: JsonObject | RecordError;
+}
 
 /** Whether the options, or else the start of the first file, say that the files hold JSON. */
 export function holdsJson(run: ImportRun, { file }: CsvFiles): boolean {
@@ -72,9 +79,15 @@ export class JsonTable implements Table {
     this.#run.beginPhase("checking", this.size);
     let count = 0;
     let malformed: string | undefined;
-    for (const { file, line, record } of this.#records()) {
+    for (const { file, line, text, record } of this.#records()) {
       if (record instanceof RecordError) malformed ??= `line ${line}: ${record.message}`;
-      else for (const name of Object.keys(record)) this.#addValue(file, name, record[name] ?? null);
+      else {
+        const names = Object.keys(record);
+        for (const name of names.every((one) => this.#positions.has(one))
+          ? names
+          : fieldNames(text))
+          this.#addValue(file, name, record[name] ?? null);
+      }
       count += 1;
       if (count % TRANSFER_LIMITS.batchEntities === 0)
         await this.#run.advance(TRANSFER_LIMITS.batchEntities);
@@ -97,7 +110,8 @@ export class JsonTable implements Table {
   }
 
   #isNull(value: JsonValue): boolean {
-    return value === null || value === this.#run.options.null;
+    const marker = this.#run.options.null;
+    return value === null || (marker !== undefined && spellingOf(value) === marker);
   }
 
   get dialect(): string {
@@ -114,11 +128,13 @@ export class JsonTable implements Table {
     const stats = new ColumnStats(false);
     const has = (...some: Kind[]) => kinds.length > 0 && kinds.every((one) => some.includes(one));
     const resembles = (["numbers", "dates"] as const).find((kind) => has(kind));
-    if (has("string", "numbers", "dates"))
-      return { type: "string", decimal: undefined, stats, resembles };
     stats.hasValues = true;
     stats.hasLongIntegers = kinds.includes("wide");
     stats.isBoolean = has("boolean");
+    if (has("string", "numbers", "dates")) {
+      Object.assign(stats.isValid, { ".": false, ",": false });
+      return { type: "string", decimal: undefined, stats, resembles };
+    }
     if (stats.isBoolean) return { type: "boolean", decimal: undefined, stats };
     // pandas turns an integer column with a null into floats.
     if (has("long", "wide") || (isId && has("long", "whole")))
@@ -144,9 +160,8 @@ export class JsonTable implements Table {
       const value = record[name] ?? null;
       if (this.#isNull(value)) continue;
       try {
-        fields[at] = this.isStructured(at)
-          ? JSON.stringify(toStored(fromApoc(value)))
-          : textOf(value);
+        if (this.isStructured(at)) fields[at] = JSON.stringify(toStored(fromApoc(value)));
+        else fields[at] = this.#kinds[at]?.has("string") ? spellingOf(value) : textOf(value);
       } catch (error) {
         if (!(error instanceof ValueError || error instanceof SyntaxError)) throw error;
         return new RecordError(`field ${shown(name)}: ${error.message}`);
@@ -168,7 +183,7 @@ export class JsonTable implements Table {
     if (problem !== undefined) throw problem;
   }
 
-  *#records(): Generator<{ file: string; line: number; record: JsonObject | RecordError }> {
+  *#records(): Generator<ParsedRecord> {
     for (const file of this.#files)
       for (const { line, text } of splitRecords(file, this.#run.options.allowIncomplete)) {
         let record: JsonObject | RecordError;
@@ -178,7 +193,7 @@ export class JsonTable implements Table {
           if (!(error instanceof RecordError)) throw error;
           record = error;
         }
-        yield { file: file.path, line, record };
+        yield { file: file.path, line, text, record };
       }
   }
 }
@@ -226,6 +241,9 @@ function textOf(value: JsonValue): string {
   if ($float === undefined) return $int === undefined ? JSON.stringify(value) : String($int);
   return Object.is(Number($float), -0) ? "-0" : String(Number($float));
 }
+
+/** Unlike `textOf`, keeps the fraction of `1.0`. */
+const spellingOf = (value: JsonValue): string => textOf(taggedNumber(value).$float ?? value);
 
 /** A column of the header applies to the field of its name. The others rename the remaining fields in order. */
 function withHeader(path: string, fields: readonly string[], header: string): readonly string[] {

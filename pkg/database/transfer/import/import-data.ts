@@ -166,7 +166,7 @@ function importCsv(run: ImportRun, source: Exclude<ImportSource, string>): Promi
   const areJson = [...nodes, ...relationships].map((spec) => holdsJson(run, spec));
   rejectOptions(options, areJson.includes(true) ? PARTS : DUMP, "--nodes and --relationships");
   if (areJson.length > 0 && !areJson.includes(false))
-    rejectOptions(options, CSV_LAYOUT, "JSON records");
+    rejectOptions(options, [...CSV_LAYOUT, "ignoreExtraColumns"], "JSON records");
   if (nodes.length + relationships.length === 0)
     throw usageError(
       "there is nothing to import",

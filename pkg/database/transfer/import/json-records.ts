@@ -118,6 +118,12 @@ export function parseObject(text: string): JsonObject {
 export const parseRecord = (text: string): JsonObject =>
   parseObject(withFiniteNumbers(withTypedNumbers(text)));
 
+/** The names of a valid record in their written order. An object would list `2020` before `name`. */
+export function fieldNames(text: string): readonly string[] {
+  const prefixed = text.replace(STRING_OR_NON_FINITE, (token) => token.replace(/^"/, '"_'));
+  return Object.keys(parseRecord(prefixed)).map((name) => name.slice(1));
+}
+
 const AS_RECORDS = 'with pandas, to_json(FILE, orient="records")';
 
 /**
@@ -167,7 +173,7 @@ function layoutOf(document: JsonObject, path: string): Layout | undefined {
     return ['pandas\' orient "table"', `${WRITE_RECORDS}, or ${extract("data")}`];
   if (isList("adjacency") || isMap(document.elements))
     return ["an adjacency or Cytoscape graph", "write GraphML, as with networkx.write_graphml"];
-  if (entries.length === 0 || "type" in document) return undefined;
+  if (entries.length === 0) return undefined;
   if (entries.every(([key]) => /^\d+$/.test(key)))
     return ['pandas\' orient "index"', WRITE_RECORDS];
   if (entries.every(([, value]) => isMap(value)))
