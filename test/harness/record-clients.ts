@@ -95,24 +95,15 @@ export class RecordClients {
   async expire(): Promise<void> {
     [this.#oldestId, this.#expiringId] = [this.#expiringId, this.#nextId];
     const old = [...this.#known].filter((route) => idOf(route) < this.#oldestId);
-    const read = async () => {
-      const member = await this.serving();
-      for (const route of old) this.#judge(member, route, await this.#send(member, route));
-      return true;
-    };
-    await until("the old records are read", read);
-    for (const route of old) this.#known.delete(route);
-    const remove = async () => {
-      const member = await this.serving();
-      for (const store of STORES) {
-        const response = await this.#send(member, `${store}/${this.#oldestId}`, {
-          method: "DELETE",
-        });
-        expect(response).toEqual({ status: 200, body: "" });
-      }
-      return true;
-    };
-    await until("the old records are deleted", remove);
+    const member = await this.serving();
+    for (const route of old) {
+      this.#judge(member, route, await this.#send(member, route));
+      this.#known.delete(route);
+    }
+    for (const store of STORES) {
+      const response = await this.#send(member, `${store}/${this.#oldestId}`, { method: "DELETE" });
+      expect(response).toEqual({ status: 200, body: "" });
+    }
   }
 
   async #run(member: number): Promise<void> {
