@@ -56,14 +56,17 @@ export class TransactionManager {
   readonly #lease: Lease;
   readonly #unsubscribe: () => void;
   readonly #newId = (): string => `${this.#deps.nodeId}-transaction-${++this.#ids}`;
-  #ids = 0;
+  #ids: number;
   #term = 0;
 
   constructor(deps: TransactionManagerDeps) {
     const { replicator, clock, timers, random } = deps;
     const isReplicated = replicator.mode() !== "standalone";
-    const id = Buffer.from(random.bytes(8)).toString("base64url");
+    const bytes = Buffer.from(random.bytes(8));
+    const id = bytes.toString("base64url");
     this.#deps = deps;
+    // TX-10: an id that was listed before a restart must not name a new transaction.
+    this.#ids = bytes.readUInt32BE();
     this.#leader = deps.locks ?? leaderLockService(replicator);
     this.#floor = new FloorGate({ ...deps, format: () => deps.storage.format?.() });
     this.#lease = new Lease({ id, service: this.#leader, clock, timers, isReplicated });

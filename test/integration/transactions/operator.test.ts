@@ -97,6 +97,16 @@ it("TX-10 an id names one transaction of a SQL connection, whose session locks o
   await locked;
 });
 
+it("TX-10 an id from before a node's start names no transaction", async () => {
+  const [before, after] = await Promise.all([startServingNode(), startServingNode()]);
+  for (const node of [before, after]) await (await connect(node)).query("BEGIN");
+  const [{ id }] = await listed(before);
+  expect((await send("POST", `${after.url}/admin/transactions/${id}/terminate`, "{}")).status).toBe(
+    404,
+  );
+  expect(await listed(after)).toMatchObject([{ state: "idle in transaction" }]);
+});
+
 it("a batched statement is as old as its first batch", async () => {
   const node = await startServingNode();
   const driver = driverOf(node);
