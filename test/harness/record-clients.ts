@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { ROOT } from "./nornicd.js";
 import { POLLS } from "./supervised.js";
-import { until } from "./until.js";
+import { ignoreUnavailable, until } from "./until.js";
 
 /** The command, the files and the settings of a `Machine`, apart from `PORT`. */
 export const RECORDS = {
@@ -95,15 +95,18 @@ export class RecordClients {
   async expire(): Promise<void> {
     [this.#oldestId, this.#expiringId] = [this.#expiringId, this.#nextId];
     const old = [...this.#known].filter((route) => idOf(route) < this.#oldestId);
-    const member = await this.serving();
-    for (const route of old) {
-      this.#judge(member, route, await this.#send(member, route));
-      this.#known.delete(route);
-    }
-    for (const store of STORES) {
-      const response = await this.#send(member, `${store}/${this.#oldestId}`, { method: "DELETE" });
-      expect(response).toEqual({ status: 200, body: "" });
-    }
+    const member = await until("the old records are read", async () => {
+      const member = await this.serving();
+      for (const route of old) this.#judge(member, route, await this.#send(member, route));
+      return member;
+    });
+    for (const route of old) this.#known.delete(route);
+    // If the application moves meanwhile, the next call deletes them.
+    for (const store of STORES)
+      await this.#send(member, `${store}/${this.#oldestId}`, { method: "DELETE" }).then(
+        (response) => expect(response).toEqual({ status: 200, body: "" }),
+        ignoreUnavailable,
+      );
   }
 
   async #run(member: number): Promise<void> {
