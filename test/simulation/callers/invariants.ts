@@ -19,7 +19,8 @@ const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMI
 export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
   for (const call of caller.calls) {
     const endMs = call.startMs + Math.max(call.write?.elapsedMs ?? 0, call.read?.elapsedMs ?? 0);
-    if (deployment.faults[0]?.title === ROLLING_RESTART && endMs < deployment.downtimeFromMs)
+    const isPlanned = endMs < deployment.downtimeFromMs && call.startMs > deployment.demotedUntilMs;
+    if (deployment.faults[0]?.title === ROLLING_RESTART && isPlanned)
       checkPlannedStop(deployment, call);
     else checkErrors(deployment, call);
     if (call.timeoutMs === undefined) checkReadAvailability(deployment, caller, call);

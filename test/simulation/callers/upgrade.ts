@@ -75,6 +75,8 @@ const RAFT: Requests<RaftReplicator> = {
         ? await deployment.waitFor(200, isLearner)
         : listed.some(({ id, role }) => id === name && role === "learner");
     await via.promoteLearner(name);
+    if (wasLeader && named(name)?.release !== CURRENT)
+      deployment.demotedUntilMs = deployment.time.monotonicMs();
     // The call only marks the learner, which the leader promotes once it has caught up.
     return wasLearner && deployment.waitFor(2_000, async () => !(await isLearner()));
   },
