@@ -42,6 +42,7 @@ export function becomeLeader(turn: Turn): void {
     readRound: null,
     transfer: null,
     changeTicket: null,
+    removalTicket: null,
     leaving: [],
   };
   const hasHandoverVote = handedOverBy !== null && votes.get(handedOverBy)?.granted;

@@ -4,7 +4,7 @@ import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import { hasQuorum } from "../../quorum/index.js";
 import { advanceCommit } from "./commit.js";
 import type { MemberChange, RaftInput, RegionChange } from "./effects.js";
-import { isActive } from "./leader-quorum.js";
+import { isActive, isLeaderGone } from "./leader-quorum.js";
 import { replicateAll } from "./leadership.js";
 import {
   allMembers,
@@ -224,7 +224,8 @@ export function onMembershipCommitted(turn: Turn): void {
   if (lead.leaving.length > 0) setLead(turn, { leaving: [] });
   if (lead.changeTicket === null) return;
   const { changeTicket: ticket } = lead;
-  turn.effects.push({ kind: "done", ticket, index: configIndexOf(s), term: s.hard.term });
+  if (isLeaderGone(turn)) setLead(turn, { removalTicket: ticket });
+  else turn.effects.push({ kind: "done", ticket, index: configIndexOf(s), term: s.hard.term });
   setLead(turn, { changeTicket: null });
   // RA-45: a new learner receives entries from now on.
   replicateAll(turn);

@@ -232,6 +232,30 @@ describe("raft core: membership", () => {
     expect(cluster.node("n1").state.role).toBe("follower");
   });
 
+  it.each(["remove", "demote"] as const)(
+    "RA-22 after %s, the leader's successor first gets the entries in flight",
+    (kind) => {
+      const cluster = withLeader();
+      cluster.input("n1", { kind: "change_members", ticket: 5, change: { kind, id: name("n1") } });
+      while (membership(cluster)?.outgoing.length !== 0) {
+        const [{ from, to, body }] = cluster.messages.splice(0, 1);
+        cluster.message(from, to, body);
+      }
+      // A write behind the last configuration reaches only n3.
+      const configuration = cluster.messages.splice(0);
+      cluster.propose("n1", 1);
+      cluster.messages = [...configuration, ...cluster.messages.filter(({ to }) => to === "n3")];
+      cluster.deliver();
+      cluster.tick(IDS, ELECTION - 1);
+      expect(cluster.takeResponses("n1")).toContainEqual(
+        expect.objectContaining({ kind: "done", ticket: 5 }),
+      );
+      expect(IDS.filter((id) => cluster.node(id).state.role === "leader")).toEqual([
+        expect.stringMatching(/n[23]/),
+      ]);
+    },
+  );
+
   it("RA-22 a node removed while partitioned learns of it and stops campaigning (FC-030, FC-070)", () => {
     const cluster = withLeader();
     cluster.isolate("n3");

@@ -1,7 +1,7 @@
 import type { LogIndex, NodeId, Term } from "../../../base/index.js";
 import type { PendingBatch } from "../../core/state.js";
 import { note, refuse } from "../../core/turn.js";
-import { isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.js";
+import { configIndexOf, isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.js";
 
 /** Cap on the election backoff, in additional election timeouts. */
 export const ELECTION_BACKOFF_MAX = 2;
@@ -84,6 +84,9 @@ function endLeadership(turn: Turn, reason: string): void {
   if (lead.changeTicket !== null) {
     refuse(turn, [lead.changeTicket], "COMMIT_UNKNOWN", `leadership was lost: ${reason}`);
   }
+  const { removalTicket: ticket } = lead;
+  if (ticket !== null)
+    turn.effects.push({ kind: "done", ticket, index: configIndexOf(s), term: s.hard.term });
   if (lead.transfer !== null && lead.transfer.ticket !== null) {
     turn.effects.push({
       kind: "done",

@@ -96,6 +96,8 @@ export interface Leadership {
   readonly transfer: Transfer | null;
   /** Ticket (request number) of the membership change in progress, used to send its response. */
   readonly changeTicket: number | null;
+  /** That of a committed change which took this leader's vote. It is done when the leadership ends. */
+  readonly removalTicket: number | null;
   /** Members removed by the newest configuration. They are notified once it is committed. */
   readonly leaving: readonly NodeId[];
 }

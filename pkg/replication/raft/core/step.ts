@@ -21,13 +21,7 @@ import { RULES, type Rules } from "./rules.js";
 import { onCompacted, onInstalled, onSnapshotReceived, startInstall } from "./snapshots.js";
 import { copyState, INITIAL_RAFT_STATE, type RaftState } from "./state.js";
 import { onStalled, onTick } from "./tick.js";
-import {
-  advanceTransfer,
-  onStepDown,
-  onTransfer,
-  stepDownAfterRemoval,
-  transferAfterSwitchover,
-} from "./transfer.js";
+import { advanceTransfer, onStepDown, onTransfer, transferAfterRemoval } from "./transfer.js";
 import { configIndexOf, type Raft, type Turn } from "./turn.js";
 import { type RaftView, viewOf } from "./view.js";
 import { onDisk, onPropose, onStop } from "./writes.js";
@@ -89,13 +83,11 @@ function afterInput(turn: Turn, commitBefore: number): void {
     }
     const fresh = commitBefore < readyIndex || configIndexOf(s) > commitBefore;
     if (fresh) onMembershipCommitted(turn);
-    if (isLeaderGone(turn) && !transferAfterSwitchover(turn)) {
-      stepDownAfterRemoval(turn);
-      return;
-    }
   }
   startReadRound(turn);
   advanceTransfer(turn);
+  const mayBeGone = s.hard.commit > commitBefore || s.lead.transfer !== null;
+  if (mayBeGone && isLeaderGone(turn)) transferAfterRemoval(turn);
 }
 
 function handle(turn: Turn, input: RaftInput): void {

@@ -4,7 +4,7 @@ import { takeoverDelayMs } from "../../core/takeover.js";
 import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
 import type { RaftInput } from "./effects.js";
 import { isActive, isLeaderGone } from "./leader-quorum.js";
-import { includes, primaryRegionOf } from "./membership.js";
+import { includes } from "./membership.js";
 import { becomeFollower } from "./roles.js";
 import type { Peer } from "./state.js";
 import { membershipOf, type Turn } from "./turn.js";
@@ -136,29 +136,28 @@ export function expireTransfer(turn: Turn): void {
   if (transfer.ticket !== null) {
     refuse(turn, [transfer.ticket], "LAGGING", `${transfer.target} did not take over in time`);
   }
-  if (isLeaderGone(turn)) stepDownAfterRemoval(turn);
+  if (!isLeaderGone(turn)) return;
+  const successor = bestSuccessor(turn);
+  if (successor !== undefined)
+    send(turn, successor, { kind: "timeout_now", term: turn.s.hard.term });
+  stepDownAfterRemoval(turn);
 }
 
 /**
- * RA-61: after a switchover, starts an ordinary transfer. Entries are still in flight to the other
- * region, so a successor that campaigned at once could lack some and lose the election.
- * @returns false if the leader must step down without one
+ * RA-22, RA-61: a leader that is no longer a voter starts an ordinary transfer. A successor that
+ * campaigned at once could lack entries in flight, and lose the election.
  */
-export function transferAfterSwitchover(turn: Turn): boolean {
-  const membership = membershipOf(turn.s);
-  if (primaryRegionOf(membership) === undefined || !includes(membership, turn.options.id))
-    return false;
-  if (leadershipOf(turn).transfer !== null) return true;
-  const successor = bestSuccessor(turn);
+export function transferAfterRemoval(turn: Turn): void {
+  const successor = leadershipOf(turn).transfer === null ? bestSuccessor(turn) : undefined;
   if (successor !== undefined) startTransfer(turn, successor, null);
-  return successor !== undefined;
+  const { transfer } = leadershipOf(turn);
+  // The successor will not contact a node that is no member.
+  const isDone = transfer?.requested && !includes(membershipOf(turn.s), turn.options.id);
+  if (transfer === null || isDone) stepDownAfterRemoval(turn);
 }
 
-/** RA-22: a leader that is no longer a voter sends TimeoutNow to a successor and steps down. */
-export function stepDownAfterRemoval(turn: Turn): void {
-  const { s } = turn;
-  const successor = bestSuccessor(turn);
-  if (successor !== undefined) send(turn, successor, { kind: "timeout_now", term: s.hard.term });
+function stepDownAfterRemoval(turn: Turn): void {
+  const { term } = turn.s.hard;
   note(turn, "removed", "this node was the leader and is no longer a voter");
-  becomeFollower(turn, s.hard.term, null, "the committed membership no longer lists it as a voter");
+  becomeFollower(turn, term, null, "the committed membership no longer lists it as a voter");
 }
