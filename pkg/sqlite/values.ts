@@ -36,6 +36,13 @@ export function wellFormed(text: string): string {
   return text.replace(LONE_SURROGATE, "\ufffd");
 }
 
+/** The copy has its own memory. `Buffer.from` would put a small blob into a shared pool. */
+export function copyBlob(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}
+
 export function isPlainObject(value: unknown): value is Record<string, unknown> {
   if (typeof value !== "object" || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
@@ -63,7 +70,7 @@ export function checkParams(params: unknown = [], check = checkParam): SqlParams
  */
 export function copyParams(params: unknown): SqlParams {
   return checkParams(params, (value, key) =>
-    types.isUint8Array(value) ? Buffer.from(value) : checkParam(value, key),
+    types.isUint8Array(value) ? copyBlob(value) : checkParam(value, key),
   );
 }
 
@@ -159,7 +166,7 @@ function untagged(value: unknown, attached?: Buffer): unknown {
     const [, start, end] = value.$ as [string, number, number];
     const bytes = attached.subarray(start, end);
     // A view would be unaligned, and would keep its neighbours alive.
-    return tag === "text" ? bytes.toString() : Buffer.from(bytes);
+    return tag === "text" ? bytes.toString() : copyBlob(bytes);
   }
   return tag === "object" ? Object.fromEntries(untagged(content, attached) as []) : undefined;
 }

@@ -2,7 +2,14 @@
 
 import type { ConnectionResult } from "../api/connection.js";
 import type { Parameters } from "../sql/parameters.js";
-import { isPlainObject, type Row, type SqlParam, type SqlValue, wellFormed } from "../values.js";
+import {
+  copyBlob,
+  isPlainObject,
+  type Row,
+  type SqlParam,
+  type SqlValue,
+  wellFormed,
+} from "../values.js";
 
 /** Copies the bytes, which the application may change before they are used. */
 export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
@@ -39,9 +46,7 @@ export function nativeArguments(
 export function arraysOf({ rows }: ConnectionResult, keepsBigints: boolean): SqlValue[][] {
   const convert = (value: SqlValue): SqlValue => {
     if (typeof value === "bigint") return keepsBigints ? value : Number(value);
-    return typeof value === "object" && value !== null
-      ? Buffer.from(copyBytes(value).buffer)
-      : value;
+    return typeof value === "object" && value !== null ? copyBlob(value) : value;
   };
   return rows.map((row) => row.map(convert));
 }

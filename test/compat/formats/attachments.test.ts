@@ -57,16 +57,16 @@ it("pins the commands, transcripts and parts with attachments of level 14", () =
 it("restores a lone surrogate, and gives each blob its own aligned memory", () => {
   const value = {
     odd: Buffer.alloc(1_025),
-    next: Buffer.alloc(8_192),
+    next: Buffer.alloc(2_048),
     text: "\ud800".repeat(2_000),
   };
   const restored = unpack(pack(value));
   expect(restored).toEqual(value);
-  expect([restored.next.byteOffset, restored.next.buffer.byteLength]).toEqual([0, 8_192]);
+  expect([restored.next.byteOffset, restored.next.buffer.byteLength]).toEqual([0, 2_048]);
 });
 
 it("sends a slice of a large buffer to another thread without the rest", () => {
-  const slice = Buffer.alloc(1_000_000, "abc").subarray(1, 10_001);
+  const slice = Buffer.alloc(1_000_000, "abc").subarray(1, 1_001);
   const [sent] = structuredClone(copyParams([slice]));
-  expect([slice.equals(sent), sent.buffer.byteLength]).toEqual([true, 10_000]);
+  expect([slice.equals(sent), sent.buffer.byteLength]).toEqual([true, 1_000]);
 });
