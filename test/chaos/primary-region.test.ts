@@ -61,7 +61,7 @@ class Drill {
     const lost = sites.region(region);
     sites.isolate(lost);
     await this.load();
-    await Promise.all(lost.map((node) => node.kill()));
+    await sites.powerOff(lost);
     sites.heal();
     const reports = await Promise.all(sites.running().map((node) => node.health(5_000)));
     const survivors = reports.filter((one) => !/superseded/.test(one.reason ?? ""));

@@ -61,6 +61,12 @@ export class LabSites extends ChaosCluster {
     this.#lab.split(...[nodes, others].map((side) => side.map(({ index }) => index)));
   }
 
+  /** Kills the nodes as the loss of their machines would: nothing that they had sent arrives later. */
+  async powerOff(nodes: readonly RaftNode[]): Promise<void> {
+    await Promise.all(nodes.map((node) => node.kill()));
+    for (const { index } of nodes) this.#lab.discardConnections(index);
+  }
+
   heal(): void {
     this.#lab.healAll();
   }

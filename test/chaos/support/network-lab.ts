@@ -102,6 +102,11 @@ export class NetworkLab implements AsyncDisposable {
     }
   }
 
+  /** A dead process leaves its unsent data to the kernel, which delivers it after `healAll`. */
+  discardConnections(host: number): void {
+    ip("netns", "exec", this.#names[host + 1] as string, "ss", "--kill", "--tcp", "--numeric");
+  }
+
   healAll(): void {
     for (const from of this.hosts.keys()) {
       for (const to of this.hosts.keys()) {
