@@ -216,7 +216,10 @@ it("the short release check has every step, and sets only sizes that the chaos t
   const names = (isFull: boolean) => releaseSteps(ROOT, isFull).map(({ name }) => name);
   expect(names(false)).toEqual(names(true));
   for (const [name, { only: _only, ...sizes }] of Object.entries(SHORT_CHAOS)) {
-    const source = readFileSync(path.join(ROOT, `test/chaos/${name}.test.ts`), "utf8");
+    const sourceOf = (file) => readFileSync(path.join(ROOT, `test/chaos/${file}.ts`), "utf8");
+    const own = sourceOf(`${name}.test`);
+    const imported = own.match(/(?<=from "\.\/)support\/[\w-]+/g) ?? [];
+    const source = [own, ...imported.map(sourceOf)].join("");
     const read = source.match(/(?<=process\.env\.CHAOS_)\w+/g) ?? [];
     expect(
       Object.keys(sizes).filter((key) => !read.includes(key)),
