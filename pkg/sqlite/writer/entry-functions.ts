@@ -1,4 +1,4 @@
-import { type Cipher, createCipheriv, createHash } from "node:crypto";
+import { type Cipheriv, createCipheriv, createHash } from "node:crypto";
 import { notReplicable, SqliteError } from "../errors.js";
 import { type Connection, connect, type Statement } from "../file/connection.js";
 import { notUtcError, probeTimeZone, TIME_ZONE_LEVEL } from "../file/time-zone.js";
@@ -57,7 +57,7 @@ export class EntryFunctions {
   };
   /** The results of the entry's calls that read its time, which a default repeats for every row. */
   readonly #times = new Map<string, unknown>();
-  #keystream: Cipher | undefined;
+  #keystream: Cipheriv | undefined;
   #pool: Buffer = Buffer.alloc(0);
 
   constructor(connection: Connection) {
@@ -136,7 +136,7 @@ export class EntryFunctions {
     }
     const now = (): string => new Date(this.#entry.timestampMs).toISOString();
     const portable = isInUtc
-      ? modifiersInUtc(textOf(times[0]), modifiers.map(textOf), modifiers)
+      ? modifiersInUtc(textOf(times[0]), modifiers.map(textOf), modifiers, this.level)
       : modifiers;
     const all = [...format, ...times.map((time) => (isNow(time) ? now() : time)), ...portable];
     return this.#evaluate(`${name}(${all.map(() => "?").join()})`, all);

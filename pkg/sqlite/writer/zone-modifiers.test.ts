@@ -51,7 +51,7 @@ it("every sequence of up to three modifiers has SQLite's result in UTC", () => {
     ('2020-06-01T01:00:00.5+02:00'), ('2020-06-01 01:00:00.5-00:00'), ('1900-03-01'), ('x'),
     ('9999-01-31 23:59:59'), (2459000.123), (1700000000)`;
   const modifiers = `('localtime'), ('UTC'), ('+1 month'), ('floor'), ('subsec'), ('unixepoch'),
-    ('auto'), ('start of month')`;
+    ('auto'), ('start of month'), ('start of day')`;
   const sql = `WITH t(v) AS (VALUES ${times}), m(v) AS (VALUES ${modifiers})
     SELECT t.v, a.v, b.v, c.v, datetime(t.v, a.v), julianday(t.v, a.v, b.v), datetime(t.v, a.v, b.v, c.v)
     FROM t, m a, m b, m c WHERE a.v || b.v || c.v REGEXP 'localtime|UTC'
@@ -60,7 +60,12 @@ it("every sequence of up to three modifiers has SQLite's result in UTC", () => {
   const oracle = new Database().function("regexp", (p, v) => Number(RegExp(p).test(v)));
   const expected = oracle.prepare(sql).raw().all();
   oracle.close();
-  expect(memberAt(12)(sql)).toEqual(expected);
+  expect(memberAt(14)(sql)).toEqual(expected);
+});
+
+it("below format level 14, 'utc' discards an earlier 'subsec', as it does on 0.9.0", () => {
+  const sql = "SELECT time('12:30:00.5', 'subsec', 'utc')";
+  expect([memberAt(13)(sql), memberAt(14)(sql)]).toEqual([[["12:30:00"]], [["12:30:00.500"]]]);
 });
 
 it("only a caller in UTC can use the modifiers, also through a default or a trigger", () => {
