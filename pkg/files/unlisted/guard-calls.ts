@@ -96,7 +96,7 @@ const chown = ([, uid, gid]: Args): Change => ({
   modifies: (stats: Stats) =>
     (uid !== -1 && uid !== stats.uid) || (gid !== -1 && gid !== stats.gid),
 });
-const mkdtemp: Check = (guard, [prefix]) => guard.change(`${toPath(prefix)}XXXXXX`, NEW_ENTRY);
+const temporary: Check = (guard, [prefix]) => guard.change(`${toPath(prefix)}XXXXXX`, NEW_ENTRY);
 
 /** By the name of the call, without `Sync`. A stream makes these calls too. */
 const CHECKS: Readonly<Record<string, Check>> = {
@@ -124,8 +124,9 @@ const CHECKS: Readonly<Record<string, Check>> = {
     isOfEntry: true,
     isDirectory: true,
   })),
-  mkdtemp,
-  mkdtempDisposable: mkdtemp,
+  mkdtemp: temporary,
+  mkdtempDisposable: temporary,
+  mkstemp: temporary,
   symlink: at(1, () => NEW_ENTRY),
   link: at(1, ([from]) => ({ ...NEW_ENTRY, size: sizeOfSource(from) })),
   rename(guard, args) {
@@ -195,20 +196,21 @@ function guardDescriptors(): void {
   }
   // The class of file handles is not exported.
   let isWrapped = false;
-  const wrapClass = (handle: FileHandle): FileHandle => {
+  const wrapClass = (result: FileHandle | { readonly handle: FileHandle }): unknown => {
+    const prototype = Object.getPrototypeOf("handle" in result ? result.handle : result);
     const checks = { write: appending, writev: appending, ...CHECKS };
     if (!isWrapped)
       for (const name of ["write", "writev", "writeFile", "appendFile"] as const)
-        wrap(Object.getPrototypeOf(handle), name, "promise", Reflect.get(checks, name), true);
+        wrap(prototype, name, "promise", Reflect.get(checks, name), true);
     isWrapped = true;
-    return handle;
+    return result;
   };
-  fs.promises.open = new Proxy(fs.promises.open, {
-    apply(target, self, args) {
-      const opened: Promise<FileHandle> = Reflect.apply(target, self, args);
-      return isWrapped ? opened : opened.then(wrapClass);
-    },
-  });
+  const apply = (target: Call, self: unknown, args: unknown[]): unknown => {
+    const opened = Reflect.apply(target, self, args) as Promise<FileHandle>;
+    return isWrapped ? opened : opened.then(wrapClass);
+  };
+  for (const name of ["open", "mkstemp"].filter((one) => one in fs.promises))
+    Reflect.set(fs.promises, name, new Proxy(Reflect.get(fs.promises, name), { apply }));
 }
 
 /** Does nothing outside an instance of `run`. Later wrappers of `fs` may call these. */

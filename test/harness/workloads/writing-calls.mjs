@@ -22,6 +22,7 @@ export const CHANGING = [
   ["mkdir", "@/new"],
   ["mkdir", "@/deep/new", { recursive: true }],
   ["mkdtemp", "@/new-"],
+  ["mkstemp", "@/new-"],
   ["symlink", "file", "@/new"],
   ["link", "source", "@/new"],
   ["rename", "@/file", "@/new"],
@@ -71,7 +72,7 @@ async function outcomesIn(parent) {
     for (const [form, call] of Object.entries(FORMS)) {
       const given = args.map((one) => argumentOf(one, `${parent}/${at}-${form}`));
       const outcome = await call(name, given).then(
-        (result) => result?.close?.(),
+        (result) => (result?.handle ?? result)?.close?.(),
         (error) => error.code,
       );
       outcomes.push(`${at} ${name} ${form} ${outcome ?? "ok"}`);
