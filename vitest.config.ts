@@ -30,12 +30,7 @@ const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) 
 });
 
 /** With V8's defaults, a quarter of a worker's CPU time optimizes code that then runs only briefly. */
-const COMPILER_FLAGS = [
-  "--no-flush-bytecode",
-  "--max-inlined-bytecode-size=80",
-  // Later versions of V8 lack this flag.
-  ...(process.version.startsWith("v20.") ? ["--interrupt-budget=500000"] : []),
-];
+const COMPILER_FLAGS = ["--no-flush-bytecode", "--max-inlined-bytecode-size=80"];
 
 /** Simulations allocate many short-lived objects, and other workers occupy the remaining cores. */
 const HEAP_FLAGS = [

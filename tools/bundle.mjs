@@ -114,7 +114,7 @@ export async function bundle(root) {
         // Not minified, because Node.js prints the line that threw an uncaught error.
         format: "esm",
         platform: "node",
-        target: "node20.19",
+        target: "node26",
         external: EXTERNAL,
         plugins: [loadOnDemand(ON_DEMAND), WITHOUT_UNUSED],
         banner: { js: BANNER },
@@ -173,7 +173,7 @@ function buildExamples(dist, root) {
     external: ["nornic-replication"],
     format: "esm",
     platform: "node",
-    target: "node20.19",
+    target: "node26",
     logLevel: "warning",
   });
 }
@@ -191,9 +191,7 @@ function buildS3Sdk(dist, root) {
     keepNames: true,
     lineLimit: 200,
     platform: "node",
-    target: "node20.19",
-    // The warning is about later versions of the SDK, which a user cannot install here.
-    define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+    target: "node26",
     metafile: true,
     logLevel: "warning",
   });

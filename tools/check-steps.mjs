@@ -21,9 +21,6 @@ import { INTEGRATION_PARTS } from "./integration-parts.mjs";
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
  */
 
-/** The version of Node.js in `release-check`. CI runs on the oldest supported one. */
-export const RELEASE_NODE = "24";
-
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
 const MORE_WORKERS = `--maxWorkers=${Math.ceil(1.5 * availableParallelism())}`;
 
@@ -65,7 +62,7 @@ export const CHECK_STEPS = [
   { name: "lint", command: "run lint", isBackground: true, isAlwaysAffected: true },
   { name: "quick", command: "test", flags: [ONLY_QUICK], isDivisible: true },
   // This step uses one core, so it runs while the background steps still have work.
-  installed("package", "--node 26 --modes raft"),
+  installed("package", "--modes raft"),
   serverTests("scenario"),
   serverTests("guarantees"),
   serverTests("compat"),
@@ -104,11 +101,11 @@ export function releaseSteps(root, isFull, isScheduled = false) {
       .map(atScale)
       .flatMap((step) => (step.name === "integration" ? integrationSteps(step) : [step])),
     atScale(serverTests("scenario-threads")),
-    installed("package", sized("--node 20,26 --modes raft", "--node 20,22,24,26 --from file,git")),
-    installed("tutorial", "--node 24 --from file,git --tutorial", TUTORIAL),
-    installed("frameworks", `--node ${sized("20", "20,22,24,26")} --frameworks`, FRAMEWORKS),
-    { ...installed("clients", "--node 24 --clients", CLIENTS), isExclusive: true },
-    installed("clone", `--from clone ${sized("--node 22 --tests pkg/wal", "--node 26")}`),
+    installed("package", sized("--modes raft", "--from file,git")),
+    installed("tutorial", "--from file,git --tutorial", TUTORIAL),
+    installed("frameworks", "--frameworks", FRAMEWORKS),
+    { ...installed("clients", "--clients", CLIENTS), isExclusive: true },
+    installed("clone", sized("--from clone --tests pkg/wal", "--from clone")),
     { name: "coverage", command: "run coverage", flags: sized(SHORT_COVERAGE, []), files: COVERED },
     simulated("accidents", "accidents --"),
     simulated("operations", "accidents -- --operations"),

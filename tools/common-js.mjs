@@ -1,5 +1,5 @@
-// Builds the entry points for Jest, whose `require` cannot load an ES module on most versions of
-// Node.js. They hand the ES modules to Node's own loader, so the package has one copy of its code.
+// Builds the entry points for Jest, whose `require` cannot load an ES module without a flag.
+// They hand the ES modules to Node's own loader, so the package has one copy of its code.
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { build } from "esbuild";
@@ -24,18 +24,19 @@ module.exports = isSandbox ? load("./${name}.js")${member} : require("./${name}.
 `;
 
 /**
- * `NODE_OPTIONS` also reaches tools on a Node.js whose `require` cannot load an ES module. They must
- * start, but cannot be served, so they get no SQLite driver. It also reaches the thread of the loader
- * hooks, which has no parent port, before the hook with which Yarn resolves this package's modules.
+ * `NODE_OPTIONS` also reaches tools on an older Node.js, or one whose `require` cannot load an ES
+ * module. They must start, but cannot be served, so they get no SQLite driver. It also reaches the
+ * thread of the loader hooks, which has no parent port, before the hook with which Yarn resolves
+ * this package's modules.
  */
 const REGISTER = `const { isMainThread, parentPort } = require("node:worker_threads");
 if (!isMainThread && parentPort === null) {
-} else if (process.features.require_module || require("./node-loader.cjs").isSandbox) {
+} else if (parseInt(process.versions.node) >= 26 && (process.features.require_module || require("./node-loader.cjs").isSandbox)) {
 ${forwarderOf("register")}} else {
   const { dlopen } = process;
   process.dlopen = (module, file, ...flags) => {
     if (!/sqlite/i.test(file.split("node_modules").pop())) return dlopen.call(process, module, file, ...flags);
-    throw new Error("nornic-replication cannot replace the SQLite driver, because require() cannot load ES modules in this Node.js (" + process.version + "): use 20.19, or 22.12 or later, without --no-experimental-require-module");
+    throw new Error("nornic-replication cannot replace the SQLite driver, because it needs Node.js 26 or later, without --no-require-module; this is " + process.version);
   };
 }
 `;
@@ -73,7 +74,7 @@ export function buildCommonJs(dist, root) {
     bundle: true,
     format: "cjs",
     platform: "node",
-    target: "node20.19",
+    target: "node26",
     external: ["./node-loader.cjs", "./serve-node.js"],
     plugins: [forwardSimulator],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },

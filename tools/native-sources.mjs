@@ -45,7 +45,7 @@ async function transpile(source, output) {
   const text = readFileSync(source, "utf8");
   const { code, map } = await transform(text, {
     loader: "ts",
-    target: "node20.19",
+    target: "node26",
     sourcefile: path.relative(path.dirname(output), source),
     sourcemap: true,
     sourcesContent: false,

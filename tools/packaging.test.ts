@@ -35,28 +35,6 @@ function bundledPackages(): string[] {
   return [...new Set(names)].filter((name) => name !== "src");
 }
 
-it.each([
-  ["20.19.0", "12.11.1", true, []],
-  ["20.19.0", "12.11.1", false, [/^run install/]],
-  ["20.19.0", "13.2.0", false, [/^install .*@12.11.1$/, /^run install/]],
-  ["22.0.0", "12.11.1", true, [/^install .*--ignore-scripts.*@13/]],
-  ["26.0.0", "13.2.0", false, []],
-])(
-  "a checkout on Node.js %s with better-sqlite3 %s (compiled: %s) runs %s",
-  async (node, version, isCompiled, expected) => {
-    const at = "node_modules/better-sqlite3";
-    write({
-      "package-lock.json": JSON.stringify({ packages: { [at]: { version: "12.11.1" } } }),
-      [`${at}/package.json`]: JSON.stringify({ version }),
-      ...(isCompiled && { [`${at}/build/Release/better_sqlite3.node`]: "" }),
-    });
-    const commands: string[][] = (await tool("sqlite-binary")).sqliteCommands(folder, node);
-    expect(commands.map((args) => args.join(" "))).toEqual(
-      expected.map((one) => expect.stringMatching(one)),
-    );
-  },
-);
-
 it("`npm pack` leaves nothing to a later hook, which npm would skip after a failure", () => {
   expect(manifest.scripts).not.toHaveProperty("postpack");
 });

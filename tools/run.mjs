@@ -13,12 +13,11 @@ import {
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
-import { CHECK_STEPS, laneOf, RELEASE_NODE, releaseSteps } from "./check-steps.mjs";
+import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
 import { copiedTypesWithNotice } from "./licenses.mjs";
-import { npmCommand, run as runCaptured, toolScript } from "./programs.mjs";
+import { npmCommand, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations } from "./public-declarations.mjs";
-import { SQLITE_FOLDER, sqliteCommands } from "./sqlite-binary.mjs";
 import { temporaryCheckout } from "./temporary-checkout.mjs";
 import { timesCommand } from "./test-times.mjs";
 
@@ -66,13 +65,6 @@ function isInstalled() {
   return Object.entries(locked).every(([folder, { version, optional }]) =>
     folder in installed ? installed[folder].version === version : folder === "" || optional,
   );
-}
-
-function installSqlite() {
-  for (const args of sqliteCommands(root)) {
-    process.stderr.write("Installing the SQLite binary …\n");
-    runCaptured(...npmCommand(args), { cwd: root });
-  }
 }
 
 /** npm sets this when it installs from a git URL, in the clone that it is about to pack. */
@@ -167,7 +159,7 @@ const COMMANDS = {
     const rest = args.filter((arg) => arg !== "--full");
     // Separate results, so that `--full --resume` does not count a short run.
     const results = `dist/release-check${isFull ? "-full" : ""}`;
-    const openWorkspace = () => temporaryCheckout(root, RELEASE_NODE);
+    const openWorkspace = () => temporaryCheckout(root);
     const steps = releaseSteps(root, isFull, process.env.GITHUB_EVENT_NAME === "schedule");
     return runSteps(steps, rest, results, openWorkspace);
   },
@@ -256,16 +248,12 @@ if (command === undefined) {
   process.exit(64);
 }
 if (name === "prepare") {
-  // npm prepares a git clone a second time as it packs it. Neither run needs the binary.
-  const isPacking = isGitInstall || process.env.npm_package_resolved !== undefined;
-  if (!isPacking && existsSync(at(SQLITE_FOLDER))) installSqlite();
   // `prepare` also runs in an installation without dev dependencies, where nothing can be built.
   if (!existsSync(at("node_modules/esbuild"))) process.exit(0);
   await build();
 } else if (!["release-check", "times"].includes(name)) {
   // The release check installs and builds a copy instead, and `times` needs no build.
   install();
-  installSqlite();
   await build();
 }
 await command(args);

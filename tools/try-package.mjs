@@ -1,26 +1,18 @@
-// Installs the package in an empty directory under a given version of Node, and uses it there.
-// usage: try-package [--node VERSION[,VERSION…]] [--from file|git|clone[,…]] [--modes MODE[,…]]
+// Installs the package in an empty directory, and uses it there.
+// usage: try-package [--from file|git|clone[,…]] [--modes MODE[,…]]
 //                    [--tests FILTER] [--tutorial] [--frameworks] [--clients]
 // The last three execute services in every mode, the recipes and the clients of docs/guides/failover.md
 // instead of the usual programs.
 // `git` and `clone` use the last commit; `clone` runs `npm start` and `npm test` in a fresh clone.
 import { spawn } from "node:child_process";
-import {
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
-import { environmentOf, RUNNING, versionsIn } from "./node-versions.mjs";
+import { versionsIn, withLatestNpm } from "./latest-npm.mjs";
 import { run, toolScript } from "./programs.mjs";
 import { tryConsole } from "./try-console.mjs";
 import { tryExamples, tryTrials } from "./try-examples.mjs";
@@ -38,26 +30,23 @@ export async function tryPackage(root, args) {
   const options = readOptions(args);
   if (options === undefined) return 64;
   const scratch = mkdtempSync(path.join(tmpdir(), "nornic-package-"));
-  const compiled = new CompiledModules(root, scratch);
   try {
     const sources = {
       file: () => packedFile(root, scratch),
       git: () => `git+${pathToFileURL(root).href}`,
       clone: () => root,
     };
+    const env = withLatestNpm(scratch);
     for (const kind of options.sourceKinds) {
       const source = sources[kind]();
-      for (const version of options.versions) {
-        const env = { ...environmentOf(version, scratch), ...compiled.env };
-        const cwd = path.join(scratch, `app-${kind}-${version}`);
-        mkdirSync(cwd);
-        if (kind === "clone") await tryClone(source, options.tests, { cwd, env });
-        else {
-          install(source, compiled, { cwd, env });
-          await tryInstallation(root, options, version, { cwd, env });
-        }
-        process.stdout.write(`${versionsIn({ cwd, env })}, from ${kind}: ok\n`);
+      const cwd = path.join(scratch, `app-${kind}`);
+      mkdirSync(cwd);
+      if (kind === "clone") await tryClone(source, options.tests, { cwd, env });
+      else {
+        install(source, { cwd, env });
+        await tryInstallation(root, options, { cwd, env });
       }
+      process.stdout.write(`${versionsIn({ cwd, env })}, from ${kind}: ok\n`);
     }
     return 0;
   } catch (error) {
@@ -68,12 +57,11 @@ export async function tryPackage(root, args) {
   }
 }
 
-async function tryInstallation(root, { pages, clients, versions, modes }, version, inFolder) {
+async function tryInstallation(root, { pages, clients, modes }, inFolder) {
   if (clients) tryClients(root, inFolder);
   if (pages.length > 0) tryPages(root, pages, inFolder);
   if (clients || pages.length > 0) return;
-  // The declarations do not depend on the version of Node.
-  if (version === versions[0]) tryTypes(root, inFolder);
+  tryTypes(root, inFolder);
   await tryInstalled(root, modes, inFolder);
 }
 
@@ -104,7 +92,6 @@ function tryClients(root, { cwd, env }) {
 }
 
 function readOptions(args) {
-  const node = { type: "string", default: RUNNING };
   const from = { type: "string", default: SOURCES[0] };
   const modes = { type: "string", default: MODES.join() };
   const tests = { type: "string", multiple: true, default: [] };
@@ -113,7 +100,7 @@ function readOptions(args) {
   try {
     const { values } = parseArgs({
       args,
-      options: { node, from, modes, tests, clients, ...pages },
+      options: { from, modes, tests, clients, ...pages },
     });
     const listOf = (name, known) => {
       const list = values[name].split(",");
@@ -121,7 +108,6 @@ function readOptions(args) {
       throw new Error(`--${name}: expected ${known.join(" or ")}; got ${values[name]}`);
     };
     return {
-      versions: values.node.split(","),
       pages: Object.keys(pages).filter((name) => values[name]),
       clients: values.clients,
       tests: values.tests,
@@ -140,52 +126,12 @@ function packedFile(root, folder) {
   return path.join(folder, Object.values(JSON.parse(stdout))[0].filename);
 }
 
-/**
- * Caches builds of better-sqlite3, which takes minutes to compile when no prebuilt binary can be
- * downloaded. Its installer finds the cache through `.prebuild-installrc`.
- */
-class CompiledModules {
-  /** The variables that point npm and the installer to their configuration. */
-  env;
-  #folder;
-
-  constructor(root, home) {
-    this.#folder = path.join(root, "node_modules/.cache/better-sqlite3");
-    mkdirSync(this.#folder, { recursive: true });
-    const settings = JSON.stringify({ "local-prebuilds": this.#folder });
-    writeFileSync(path.join(home, ".prebuild-installrc"), settings);
-    const setting = (name) => run("npm", ["config", "get", name], {}).stdout.trim();
-    this.env = {
-      HOME: home,
-      npm_config_userconfig: setting("userconfig"),
-      npm_config_globalconfig: setting("globalconfig"),
-      npm_config_cache: setting("cache"),
-    };
-    this.keep(root, process.versions.modules);
-  }
-
-  /** @param abi - the Node ABI version that the module was compiled for */
-  keep(folder, abi) {
-    const from = path.join(folder, "node_modules/better-sqlite3");
-    const { version } = JSON.parse(readFileSync(path.join(from, "package.json"), "utf8"));
-    const name = `better-sqlite3-v${version}-node-v${abi}-${process.platform}-${process.arch}.tar.gz`;
-    const file = path.join(this.#folder, name);
-    // Version 13 ships its binaries, so there is nothing to cache.
-    if (existsSync(file) || !version.startsWith("12.")) return;
-    run("tar", ["-czf", file, "-C", from, "build/Release/better_sqlite3.node"], {});
-  }
-}
-
-function install(source, compiled, inFolder) {
+function install(source, inFolder) {
   writeFileSync(path.join(inFolder.cwd, "package.json"), '{ "name": "app", "private": true }\n');
   const flags = source.startsWith("git+") ? ["--allow-git=root"] : [];
   const installed = run("npm", ["install", "--no-audit", "--no-fund", ...flags, source], inFolder);
   const output = installed.stdout + installed.stderr;
   if (INSTALL_PROBLEMS.test(output)) throw new Error(`npm install reported a problem:\n${output}`);
-  compiled.keep(
-    inFolder.cwd,
-    run("node", ["-p", "process.versions.modules"], inFolder).stdout.trim(),
-  );
 }
 
 async function tryInstalled(root, modes, inFolder) {

@@ -4,13 +4,13 @@ on:
   push:
     branches: [main]
   pull_request:
-  # The release check: Node.js 24 with better-sqlite3 13, every guarantee, and the chaos tests.
+  # The release check: every guarantee, and the chaos tests.
   schedule:
     - cron: "43 2 * * 6"
   workflow_dispatch:
     inputs:
       release:
-        description: Run the release check, on Node.js 24
+        description: Run the release check
         type: boolean
         default: false
 
@@ -31,8 +31,7 @@ jobs:
         shard: [1, 2, 3, 4]
     # .ci/run installs Debian packages, and its tests create namespaces and mount file systems.
     container:
-      # The oldest supported version. The release check installs its own.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # The tests keep their data on tmpfs only if it has 6 GiB free.
       options: --init --privileged --shm-size=8g
     steps:
@@ -51,9 +50,7 @@ jobs:
       - uses: actions/cache@v4
         if: ${{ !(inputs.release || github.event_name == 'schedule') }}
         with:
-          path: |
-            ~/.cache/nornic-replication
-            dist/released
+          path: dist/released
           key: builds-${{ hashFiles('package-lock.json', 'test/harness/released*.ts') }}-${{ matrix.shard }}
       - run: .ci/run ${{ (inputs.release || github.event_name == 'schedule') && '--release' || '' }} --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v4

@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { planOfBudget } from "../../pkg/admin/memory/process-budget.js";
-import { deferred } from "../../pkg/base/index.js";
 import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
 import type { RunningServer } from "../../pkg/database/server/index.js";
 import { ReplicationError } from "../../pkg/replication/errors.js";
@@ -28,7 +27,7 @@ export async function startSqlite(
   warnOfUnused(loaded, UNUSED, "it applies only to the graph database", { logger });
   const plan = planOfBudget(config.memoryBytes, true, logger);
   if (plan !== undefined) setProcessMemoryPlan(plan);
-  const failed = deferred<string>();
+  const failed = Promise.withResolvers<string>();
   const node = await openInThisThread(
     { hrana: { address: DEFAULT_ADDRESS }, ...config },
     { from, baseline: undefined, migrations: [], transactions: {}, version: 1 },

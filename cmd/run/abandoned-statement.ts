@@ -1,6 +1,5 @@
 /** A statement cannot be interrupted, so only the end of the process frees a writer that it blocks. */
 
-import { deferred } from "../../pkg/base/index.js";
 import type { Logger } from "../../pkg/runtime/index.js";
 import { killOwnProcess } from "../../pkg/runtime/node/host-process.js";
 import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
@@ -12,7 +11,7 @@ const GRACE_MS = 10_000;
 export class AbandonedStatement {
   readonly #hosted: HostedNode;
   readonly #logger: Logger;
-  readonly #overdue = deferred();
+  readonly #overdue = Promise.withResolvers<void>();
   #timer: NodeJS.Timeout | undefined;
   #isStalled = false;
 

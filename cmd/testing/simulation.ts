@@ -61,12 +61,7 @@ export interface SimulationReport {
  * - `replication`: a write was lost or applied twice, or the cluster did not recover.
  */
 export type SimulationFailureKind =
-  | "invariant"
-  | "nondeterminism"
-  | "snapshot"
-  | "exception"
-  | "upgrade"
-  | "replication";
+  "invariant" | "nondeterminism" | "snapshot" | "exception" | "upgrade" | "replication";
 
 /** The first run that failed. `cause` is the application's exception, if there was one. */
 export class SimulationError extends Error {

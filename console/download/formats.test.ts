@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Json } from "../api/types.js";
 import { parseExactJson } from "../values/exact-json.js";
@@ -33,7 +33,7 @@ it("a column name is no formula either", () => {
   expect(FORMATS.CSV.head(["-n.a", "b"])).toBe("\uFEFF'-n.a,b\r\n");
 });
 
-it("JSON keeps the order of the columns, and every value reads back with its type", () => {
+it("JSON keeps the order of the columns, and every value reads back with its type", async () => {
   const { JSON: json } = FORMATS;
   expect(json.row(["b", "1"], [null, "1e30"], 1)).toBe(',\n{"b":null,"1":"1e30"}');
   const numbers = fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => value + 0);
@@ -41,5 +41,5 @@ it("JSON keeps the order of the columns, and every value reads back with its typ
     const text = json.head() + values.map((one, at) => json.row(["v"], [one], at)).join("");
     expect(parseExactJson(text + json.tail)).toEqual(values.map((v) => ({ v })));
   });
-  fc.assert(property, { seed: 1, examples: [[[1e20, -(2 ** 53)]]] });
+  await fc.assert(property, { seed: 1, examples: [[[1e20, -(2 ** 53)]]] });
 });

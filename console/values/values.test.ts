@@ -1,16 +1,16 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { entitiesIn } from "./entities.js";
 import { parseExactJson } from "./exact-json.js";
 import { literal } from "./literal.js";
 
-it("every 64-bit integer is shown with the digits that were typed", () => {
+it("every 64-bit integer is shown with the digits that were typed", async () => {
   const integers = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
   const property = fc.property(
     integers,
     (value) => literal(parseExactJson(`[${value}]`)) === `[${value}]`,
   );
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 it("the literal decides a number's type, and digits in strings stay text", () => {

@@ -1,5 +1,5 @@
 # docker build -f examples/deploy/Dockerfile -t nornicdb .     (in the checkout)
-FROM node:22-bookworm AS build
+FROM node:26-bookworm AS build
 WORKDIR /src
 COPY . .
 RUN npm ci --no-audit --no-fund \
@@ -7,7 +7,7 @@ RUN npm ci --no-audit --no-fund \
  && npm install --no-audit --no-fund --omit=dev --prefix /opt/nornicdb /tmp/nornic-replication-*.tgz \
  && install -d -o 10001 -g 10001 -m 0700 /data
 
-FROM node:22-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /opt/nornicdb /opt/nornicdb
 COPY --from=build --chown=10001:10001 /data /data
 ENV PATH=/opt/nornicdb/node_modules/.bin:$PATH \

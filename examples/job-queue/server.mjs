@@ -47,7 +47,7 @@ server.listen(Number(process.env.PORT ?? 8080), "127.0.0.1");
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => node.close());
 
 // Prints the state, then every command. The stream ends when the node closes.
-for (let after; ; ) {
+for (let after; ;) {
   try {
     for await (after of node.watch({ after, read: summarize })) console.log(JSON.stringify(after));
     break;

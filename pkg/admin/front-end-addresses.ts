@@ -1,4 +1,4 @@
-import { deferred, type JsonValue } from "../base/index.js";
+import type { JsonValue } from "../base/index.js";
 import type { ReplicatorClient } from "../replication/index.js";
 import type { Cancel, Timers } from "../runtime/index.js";
 
@@ -70,7 +70,7 @@ export class FrontEndAddresses {
   /** Returns a member's HTTP URL. On a cache miss, triggers a refresh and waits briefly for it. */
   async find(nodeId: string): Promise<string | undefined> {
     if (!this.#known.has(nodeId)) {
-      const late = deferred();
+      const late = Promise.withResolvers<void>();
       const cancel = this.#timers.after(LOOKUP_TIMEOUT_MS, () => late.resolve());
       await Promise.race([this.#renew(), late.promise]);
       cancel();

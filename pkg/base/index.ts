@@ -14,7 +14,6 @@ export {
   type QueryMemory,
 } from "./byte-budget.js";
 export { ByteReader } from "./byte-reader.js";
-export { type Deferred, deferred } from "./deferred.js";
 export { closeAllInOrder } from "./disposal.js";
 export { DURATION_PATTERN, parseDurationMs } from "./duration.js";
 export { formatList } from "./format-list.js";

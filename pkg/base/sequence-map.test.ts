@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { SequenceMap } from "./sequence-map.js";
 
 const key = fc.constantFrom(0, 1, 63, 64, 65, 127, 128, 2 ** 32, 2 ** 32 + 1, 2 ** 50);
 const step = fc.tuple(fc.constantFrom("get", "set", "take"), key, fc.nat(3));
 
-it("behaves like a Map that is sorted by key", () => {
+it("behaves like a Map that is sorted by key", async () => {
   const property = fc.property(fc.array(step, { minLength: 30 }), (steps) => {
     const map = new SequenceMap<number>();
     const model = new Map<number, number>();
@@ -17,5 +17,5 @@ it("behaves like a Map that is sorted by key", () => {
     expect(map.size).toBe(model.size);
     expect(map.values()).toEqual([...model].sort(([a], [b]) => a - b).map(([, value]) => value));
   });
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });

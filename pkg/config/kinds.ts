@@ -291,8 +291,7 @@ export const auth: Kind<Auth> = {
  * asynchronous replication after a delay.
  */
 export type SyncFallback =
-  | { readonly kind: "refuse" }
-  | { readonly kind: "async"; readonly afterMs: number };
+  { readonly kind: "refuse" } | { readonly kind: "async"; readonly afterMs: number };
 
 const FALLBACK_AFTER_MS_MAX = 86_400_000;
 

@@ -97,7 +97,7 @@ async function* insertsOf(query: Query, table: string): AsyncGenerator<string> {
   const insert = `INSERT INTO ${quoteName(table)}(${columns}) VALUES(`;
   const encoding = String((await query("PRAGMA encoding"))[0]?.[0]);
   let after = "";
-  for (let limit = 16; ; ) {
+  for (let limit = 16; ;) {
     const sql = `SELECT ${literals} FROM ${quoteName(table)} ${after} ORDER BY ${keys} LIMIT ${limit}`;
     const rows = await query(sql).catch((error: unknown) => {
       if (limit === 1 || !(error instanceof ReplicationError) || error.code !== "TOO_LARGE")

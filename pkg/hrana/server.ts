@@ -6,7 +6,7 @@ import { Access, type AccessDeps } from "../admin/listeners/access.js";
 import type { ClientTls } from "../admin/listeners/client-tls.js";
 import { HttpPort } from "../admin/listeners/http-port.js";
 import { BudgetQueue } from "../admin/memory/budget-queue.js";
-import { byteBudget, deferred } from "../base/index.js";
+import { byteBudget } from "../base/index.js";
 import type { Address, Random } from "../runtime/index.js";
 import { invalid } from "../sqlite/errors.js";
 import type { ResultRoom } from "../sqlite/session/result-room.js";
@@ -109,7 +109,7 @@ export class HranaServer {
    */
   async close(): Promise<void> {
     const { timers, limits, access } = this.#context;
-    const drained = deferred();
+    const drained = Promise.withResolvers<void>();
     const cancels = [
       timers.after(limits.transactionDrainMs, () => drained.resolve()),
       timers.after(limits.drainMs, () => {

@@ -92,7 +92,7 @@ export class SocketSender {
     const { timers, limits } = this.#context;
     const socket = this.#socket;
     // Requests are read one per turn of the event loop, so wait while each turn adds a response.
-    for (let seen = 0; seen < group.messages.length && seen < GATHERED_MESSAGES_MAX; ) {
+    for (let seen = 0; seen < group.messages.length && seen < GATHERED_MESSAGES_MAX;) {
       seen = group.messages.length;
       await new Promise<void>((resolve) => timers.soon(resolve));
     }

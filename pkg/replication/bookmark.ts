@@ -6,7 +6,6 @@ import {
   toLogIndex,
   toTerm,
 } from "../base/index.js";
-import { STABLE_SHAPE } from "../base/stable-shape.js";
 import { ReplicationError } from "./errors.js";
 import type { Bookmark } from "./replicator.js";
 
@@ -75,7 +74,6 @@ function latestOf(others: Bookmark[]): Bookmark | undefined {
   if (latest === undefined || others.length === 0) return latest;
   // A restore supersedes the bookmarks from before it, which a driver may still hold.
   return {
-    ...STABLE_SHAPE,
     ...latest,
     others: others.filter((other) => !beginsHistory(latest, other)),
   };

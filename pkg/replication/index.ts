@@ -19,7 +19,7 @@ export type {
   WriteResultData,
 } from "./client/channel.js";
 export type { MemberCalls } from "./client/member-calls.js";
-export { describeFailure, type HostDeps, NodeHost } from "./client/node-host.js";
+export { describeFailure } from "./client/node-host.js";
 export { ReplicatorClient } from "./client/replicator-client.js";
 export { type Command, CommandType } from "./command.js";
 export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";
@@ -61,4 +61,3 @@ export {
   type ReplicatorEvent,
   type WriteOptions,
 } from "./replicator.js";
-export { StandaloneMode } from "./standalone/mode.js";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseRequestId, type RequestId } from "../base/index.js";
 import { PayloadPacker, toTimestamp, unpackPayloads } from "./payload.js";
@@ -27,7 +27,7 @@ describe("payload packer", () => {
     expect(packer.take()).not.toHaveProperty("wants");
   });
 
-  it("round-trips batches of arbitrary data and printable request ids", () => {
+  it("round-trips batches of arbitrary data and printable request ids", async () => {
     const id = fc
       .string({ minLength: 1, maxLength: 40 })
       .filter((text) => parseRequestId(text) !== undefined) as fc.Arbitrary<RequestId>;
@@ -37,7 +37,7 @@ describe("payload packer", () => {
       id,
     );
     const packer = new PayloadPacker();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
         for (const [type, data, requestId] of commands) packer.add(type, data, "t", requestId);
         const payloads = unpackPayloads(packer.take()).map(decode);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { asText, replaceTimestamps } from "./command-envelope.js";
 import { toTimestamp } from "./payload.js";
@@ -9,7 +9,7 @@ const command = fc
   .tuple(fc.nat(255), fc.base64String(), time, id)
   .map(([Type, Data, Timestamp, RequestID]) => ({ Type, Data, Timestamp, RequestID }));
 
-it("SM-23 replacing timestamps equals encoding the commands again, and keeps the originals", () => {
+it("SM-23 replacing timestamps equals encoding the commands again, and keeps the originals", async () => {
   const property = fc.property(fc.array(command), time, (commands, Timestamp) => {
     const texts = [...commands.map((one) => JSON.stringify(one)), "{}"];
     const given = texts.map((text) => Buffer.from(text));
@@ -17,5 +17,5 @@ it("SM-23 replacing timestamps equals encoding the commands again, and keeps the
     expect(replaceTimestamps(given, Timestamp).payloads.map(asText)).toEqual(expected);
     expect(given.map(asText)).toEqual(texts);
   });
-  fc.assert(property, { numRuns: 300 });
+  await fc.assert(property, { numRuns: 300 });
 });

@@ -137,11 +137,7 @@ export interface ReadOptions extends ApplyOptions {
  * that has one; or a list of these, which stands for its latest.
  */
 export type AnyBookmark =
-  | Bookmark
-  | number
-  | string
-  | { readonly bookmark: string }
-  | readonly AnyBookmark[];
+  Bookmark | number | string | { readonly bookmark: string } | readonly AnyBookmark[];
 
 /** The options of a read, for every kind of state. */
 export interface StateReadOptions extends Pick<ReadOptions, "maxLagEntries" | "timeoutMs"> {

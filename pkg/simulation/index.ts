@@ -8,10 +8,10 @@ export { NodeTime } from "./node-time.js";
 export { ProcessNetwork } from "./process-network.js";
 export { type Ratio, type SeededRandom, seededRandom } from "./seeded-random.js";
 export { settle } from "./settle.js";
-export { type DiskHits, SimDisk, type SimDiskOptions } from "./sim-disk.js";
-export { type CrashChances, SECTOR_BYTES } from "./sim-inode.js";
-export { type Crash, SimMachine, type SimWorld } from "./sim-machine.js";
-export { HEALTHY_STREAM_LINK, SimNetwork, type StreamHits } from "./sim-network.js";
+export { SimDisk } from "./sim-disk.js";
+export { SECTOR_BYTES } from "./sim-inode.js";
+export { type Crash, SimMachine } from "./sim-machine.js";
+export { SimNetwork } from "./sim-network.js";
 export type { StreamLink } from "./sim-stream.js";
-export { TraceHash } from "./trace-hash.js";
-export { type ClockOptions, type RunLimit, VirtualTime } from "./virtual-time.js";
+
+export { VirtualTime } from "./virtual-time.js";

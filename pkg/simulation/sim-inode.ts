@@ -143,7 +143,7 @@ function keptEnd(from: number, to: number, random: SeededRandom, chances: CrashC
 /** Splits a write at sector boundaries. */
 function* sectorsOf(change: { position: number; bytes: Uint8Array }): Iterable<[number, number]> {
   const end = change.position + change.bytes.length;
-  for (let from = change.position; from < end; ) {
+  for (let from = change.position; from < end;) {
     const to = Math.min(end, (Math.floor(from / SECTOR_BYTES) + 1) * SECTOR_BYTES);
     yield [from, to];
     from = to;

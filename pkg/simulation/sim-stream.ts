@@ -122,7 +122,7 @@ export class SimStream implements Stream {
 
   #takeUnsent(bytesMax: number): Uint8Array {
     const parts: Uint8Array[] = [];
-    for (let left = bytesMax; left > 0 && this.#unsent.length > 0; ) {
+    for (let left = bytesMax; left > 0 && this.#unsent.length > 0;) {
       const chunk = this.#unsent.shift() as Uint8Array;
       if (chunk.length > left) this.#unsent.unshift(chunk.subarray(left));
       parts.push(chunk.length > left ? chunk.subarray(0, left) : chunk);

@@ -24,16 +24,10 @@ const ATTACHED_LENGTH_MIN = 1024;
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 const SAFE_MIN = -SAFE_MAX;
 const DEPTH_MAX = 100;
-const LONE_SURROGATE = /\p{Surrogate}/gu;
 
 export function narrow<T>(value: T): T | number {
   const isSafe = typeof value === "bigint" && value <= SAFE_MAX && value >= SAFE_MIN;
   return isSafe ? Number(value) : value;
-}
-
-/** better-sqlite3 12 and 13 store different bytes for a lone surrogate. */
-export function wellFormed(text: string): string {
-  return text.replace(LONE_SURROGATE, "\ufffd");
 }
 
 /** The copy has its own memory. `Buffer.from` would put a small blob into a shared pool. */
@@ -76,7 +70,8 @@ export function copyParams(params: unknown): SqlParams {
 
 function checkParam(value: unknown, key: number | string): SqlParam {
   if (typeof value === "number") return value;
-  if (typeof value === "string") return wellFormed(value);
+  // A peer on 0.9.0 may have better-sqlite3 12, which stores other bytes for a lone surrogate.
+  if (typeof value === "string") return value.toWellFormed();
   if (value === null || value === undefined) return null;
   if (types.isUint8Array(value)) return value;
   if (typeof value === "bigint" && BigInt.asIntN(64, value) === value) return value;
@@ -124,8 +119,7 @@ function attach(tag: "bytes" | "text", bytes: Uint8Array, attachment: Attachment
 function tagged(value: unknown, depth: number, attachment?: Attachment): unknown {
   if (typeof value === "string") {
     // UTF-8 cannot represent a lone surrogate.
-    const isAttached =
-      attachment && value.length >= ATTACHED_LENGTH_MIN && value.search(LONE_SURROGATE) < 0;
+    const isAttached = attachment && value.length >= ATTACHED_LENGTH_MIN && value.isWellFormed();
     return isAttached ? attach("text", Buffer.from(value), attachment) : value;
   }
   if (typeof value === "boolean" || value === null) return value;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { IdempotencyCache } from "./idempotency-cache.js";
 
@@ -25,9 +25,9 @@ function open(window: number, seed?: number) {
   return { memory, ids, apply, looks: () => loads };
 }
 
-it("ST-8 an id is retained for exactly the window, whatever the hash seed", () => {
+it("ST-8 an id is retained for exactly the window, whatever the hash seed", async () => {
   const id = fc.constantFrom("", ...Array.from({ length: 12 }, (_, n) => `request-${n}`));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 9 }),
       fc.integer(),

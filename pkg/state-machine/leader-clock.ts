@@ -141,7 +141,7 @@ export class LeaderClock implements WriteGate {
  */
 function lastTimestampFrom(log: GateHost["log"], first: number): number | undefined {
   let count = 1;
-  for (let end: number = log.last.index; end >= first; ) {
+  for (let end: number = log.last.index; end >= first;) {
     const start = Math.max(first, end - count + 1);
     const entries = log.read(start as LogIndex, end as LogIndex, READ_BYTES_MAX);
     if (count > 1 && entries.at(-1)?.index !== end) {

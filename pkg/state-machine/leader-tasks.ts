@@ -1,5 +1,4 @@
 import { isError } from "../base/built-ins.js";
-import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
 import { type Cancel, delay, type Logger, type Timers } from "../runtime/index.js";
@@ -62,7 +61,7 @@ export class LeaderTasks {
   close(): Promise<void> | undefined {
     this.#stop();
     if (this.#runs.size === 0) return undefined;
-    const expired = deferred();
+    const expired = Promise.withResolvers<void>();
     const cancel = this.#deps.timers.after(CLOSE_WAIT_MS, () => {
       const text = `A leader task has not returned ${CLOSE_WAIT_MS / 1_000} s after its signal aborted; the node closes without it`;
       this.#deps.logger.log("error", "leader_task_abandoned", text);

@@ -35,7 +35,7 @@ export function unpackEntries({ firstIndex, headers, bytes }: PackedEntries): En
   const entries: Entry[] = [];
   const { buffer } = bytes;
   let start = bytes.byteOffset;
-  for (let at = 0; at < headers.length; ) {
+  for (let at = 0; at < headers.length;) {
     // A cloned string is compared character by character, and a constant by its address.
     const kind = headers[at] === "command" ? "command" : (headers[at] as EntryKind);
     const term = headers[at + 1] as Term;

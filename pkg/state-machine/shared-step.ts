@@ -1,4 +1,3 @@
-import { deferred } from "../base/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import type { Timers } from "../runtime/index.js";
 
@@ -17,7 +16,7 @@ export async function awaitSharedStep(
   timeoutMs: number | undefined,
   timers: Timers,
 ): Promise<void> {
-  const expired = deferred<never>();
+  const expired = Promise.withResolvers<never>();
   let hasTimeLeft = Boolean(timeoutMs);
   const expire = (): void => {
     hasTimeLeft = false;

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hashState } from "./state-hash.js";
 
@@ -22,19 +22,19 @@ function linkedList(keys: readonly number[], insertion: readonly number[]) {
 }
 
 describe("hashState", () => {
-  it("SM-6 is equal for a structured clone", () => {
+  it("SM-6 is equal for a structured clone", async () => {
     const property = fc.property(anything, (value) => hash(value) === hash(structuredClone(value)));
-    fc.assert(property, { seed: 1, numRuns: 500 });
+    await fc.assert(property, { seed: 1, numRuns: 500 });
   });
 
-  it("SM-6 distinguishes JSON values as deep equality does", () => {
+  it("SM-6 distinguishes JSON values as deep equality does", async () => {
     const json = fc.jsonValue({ maxDepth: 2 }).map((value) => JSON.parse(JSON.stringify(value)));
     const property = fc.property(
       json,
       json,
       (a, b) => isDeepStrictEqual(a, b) === (hash(a) === hash(b)),
     );
-    fc.assert(property, { seed: 1, numRuns: 2_000 });
+    await fc.assert(property, { seed: 1, numRuns: 2_000 });
     const similar = [[1, 2], [2, 1], [[1], 2], { a: 1, b: 2 }, { a: 2, b: 1 }, new Set([1, 2])];
     const scalars = [1, "1", 1n, true, null, [], {}, new Map(), new Date(1), Buffer.of(1)];
     expect(new Set([...similar, ...scalars].map(hash)).size).toBe(similar.length + scalars.length);

@@ -1,12 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import {
-  BoundedQueue,
-  type Deferred,
-  deferred,
-  invariant,
-  type Position,
-  type RegionId,
-} from "../base/index.js";
+import { BoundedQueue, invariant, type Position, type RegionId } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { WaitingCalls } from "../replication/mode/tickets.js";
 import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
@@ -266,8 +259,8 @@ function remoteContent(
 
 /** A rendezvous channel of snapshot chunks: `push` resolves when the chunk has been consumed. */
 class IncomingChunks implements AsyncIterable<Uint8Array> {
-  readonly #queue = new BoundedQueue<{ chunk: Uint8Array; taken: Deferred<void> }>(1);
-  #arrived = deferred();
+  readonly #queue = new BoundedQueue<{ chunk: Uint8Array; taken: PromiseWithResolvers<void> }>(1);
+  #arrived = Promise.withResolvers<void>();
   #ended = false;
   #isDiscarding = false;
   #failure: unknown;
@@ -275,7 +268,7 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
   async push(chunk: Uint8Array): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#isDiscarding) return;
-    const taken = deferred();
+    const taken = Promise.withResolvers<void>();
     invariant(this.#queue.push({ chunk, taken }), "one chunk at a time");
     this.#arrived.resolve();
     await taken.promise;
@@ -314,7 +307,7 @@ class IncomingChunks implements AsyncIterable<Uint8Array> {
         return;
       } else {
         await this.#arrived.promise;
-        this.#arrived = deferred();
+        this.#arrived = Promise.withResolvers<void>();
       }
     }
   }

@@ -14,7 +14,7 @@
  */
 
 export type { User } from "../base/user-roles.js";
-export { LEVEL_FIRST, LEVEL_NEWEST, type LevelFeature } from "./apply/format-level.js";
+export { LEVEL_NEWEST, type LevelFeature } from "./apply/format-level.js";
 export type { CachedRequest } from "./apply/state-engine.js";
 export { encodeRegionOperation } from "./crdt/codec/region-commands.js";
 export type { Choice } from "./crdt/conflicts/resolve-conflict.js";
@@ -53,11 +53,11 @@ export type {
 } from "./keyed-graph.js";
 export { STORAGE_LIMITS } from "./limits.js";
 export { createMemoryStorage, type MemoryStorage } from "./memory/memory-storage.js";
-export type { ObjectCatalogue, ObjectOperation } from "./objects/catalogue.js";
+export type { ObjectOperation } from "./objects/catalogue.js";
 export { encodeObjectOperation } from "./objects/commands.js";
-export { ObjectLeases } from "./objects/object-leases.js";
+
 export { openObjectCatalogue } from "./objects/open-object-catalogue.js";
-export { planEviction } from "./objects/plan-eviction.js";
+
 export { type ConflictReads, openRegionStorage } from "./open-region-storage.js";
 export { openSqliteStorage } from "./open-sqlite-storage.js";
 export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapshots.js";

@@ -1,4 +1,4 @@
-import { deferred, invariant } from "../base/index.js";
+import { invariant } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import { reportApplication } from "../replication/client/application-status.js";
 import {
@@ -73,14 +73,14 @@ export class Supervisor {
   readonly #deps: SupervisorDeps;
   readonly #options: SupervisorOptions;
   readonly #state: SupervisorState;
-  readonly #stopped = deferred();
+  readonly #stopped = Promise.withResolvers<void>();
   #instance: Instance | undefined;
   #preparation: AbortController | undefined;
   /** As of the last survey. */
   #others: readonly MemberApplication[] = [];
   #mayOtherMigrate = false;
   /** Wakes the requests for a move. */
-  #ended = deferred();
+  #ended = Promise.withResolvers<void>();
   #isStarted = false;
   #cancelTimeout: Cancel | undefined;
   #cancelSurvey: Cancel | undefined;
@@ -178,7 +178,7 @@ export class Supervisor {
     }
     if (wasEnding && !isEnding(this.#state)) {
       this.#ended.resolve();
-      this.#ended = deferred();
+      this.#ended = Promise.withResolvers<void>();
     }
     for (const effect of step.effects) this.#perform(effect);
   }

@@ -1,5 +1,4 @@
 import { receiveMessageOnPort } from "node:worker_threads";
-import { type Deferred, deferred } from "../base/index.js";
 import type { Cancel } from "../runtime/index.js";
 import { systemClock, systemTimers } from "../runtime/node/time.js";
 import {
@@ -88,8 +87,8 @@ export class Scheduler {
     return () => void this.#continuations.delete(continuation);
   };
 
-  readonly deferResult = <T>(): Deferred<T> => {
-    const { promise, resolve, reject } = deferred<T>();
+  readonly deferResult = <T>(): PromiseWithResolvers<T> => {
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
     this.#deferredResults.set(promise, undefined);
     const settle = (reply: (call: Call) => void, otherwise: () => void) => {
       const call = this.#deferredResults.get(promise);
@@ -249,7 +248,7 @@ export class Scheduler {
   #take(busyOwners: ReadonlySet<number> | undefined): Call | undefined {
     const { calls } = this.#data;
     let skippedOwners: Set<number> | undefined;
-    for (let at = 0; at < this.#queue.length; ) {
+    for (let at = 0; at < this.#queue.length;) {
       const call = this.#queue[at] as Call;
       const { id, owner, engine, mayNest } = call;
       const mustWait =

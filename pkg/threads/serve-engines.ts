@@ -1,5 +1,4 @@
 import { workerData } from "node:worker_threads";
-import type { Deferred } from "../base/index.js";
 import type { Timers } from "../runtime/index.js";
 import { systemTimers } from "../runtime/node/time.js";
 import type { WorkerData } from "./protocol.js";
@@ -18,7 +17,7 @@ export interface EngineContext<Settings> {
    */
   readonly checkpoint: () => void;
   /** Creates a promise that, if a method returns it, is answered at once even inside a checkpoint. */
-  readonly deferResult: <T>() => Deferred<T>;
+  readonly deferResult: <T>() => PromiseWithResolvers<T>;
   /** Callbacks of `soon` also run at checkpoints, on behalf of the call that scheduled them. */
   readonly timers: Timers;
 }

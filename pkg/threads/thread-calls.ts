@@ -1,6 +1,5 @@
 import type { Transferable } from "node:worker_threads";
 import { hasField } from "../base/has-field.js";
-import { type Deferred, deferred } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { Arguments, Method, Result } from "../base/methods.js";
 import {
@@ -105,7 +104,7 @@ export function connectCalls<Api>(port: CallPort): Remote<Api> {
 /** RPC client for another thread. Every call settles, at the latest when that thread exits. */
 export class CallClient {
   readonly #port: CallPort;
-  readonly #pending = new Map<number, Deferred<unknown>>();
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #lastId = 0;
   #failure: Error | undefined;
   /** Called for each `sendProgress` of the other thread. */
@@ -122,7 +121,7 @@ export class CallClient {
   call<T>(method: string, args: readonly unknown[], transfer: Transferable[] = []): Promise<T> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     this.#lastId += 1;
-    const waiting = deferred<unknown>();
+    const waiting = Promise.withResolvers<unknown>();
     this.#pending.set(this.#lastId, waiting);
     this.#port.postMessage({ id: this.#lastId, method, args } satisfies Call, transfer);
     return waiting.promise as Promise<T>;

@@ -66,7 +66,7 @@ function visitRecords(
   const buffer = new ScanBuffer(Math.min(LOG_LIMITS.scanBytes, segment.sizeBytes));
   const file = fileSystem.open(segment.path, "read");
   try {
-    for (let offset: number | undefined = from; offset !== undefined; ) {
+    for (let offset: number | undefined = from; offset !== undefined;) {
       const end = scanRecords(file, buffer, offset, (record) => {
         visit(record);
         return true;

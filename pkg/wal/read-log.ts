@@ -33,7 +33,7 @@ export function viewOf(
   function* batches(from: number, to: number, bytesMax: number): Iterable<Entry[]> {
     const reader = new EntryReader(fileSystem, directory, nameOf);
     try {
-      for (let next = Math.max(from, map.base.index + 1); next <= to; ) {
+      for (let next = Math.max(from, map.base.index + 1); next <= to;) {
         const batch: ReadBatch = { entries: [], bytesLeft: bytesMax };
         reader.readInto(map, next, to, batch);
         next += batch.entries.length;

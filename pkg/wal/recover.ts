@@ -95,7 +95,7 @@ async function rewriteTail(fileSystem: FileSystem, segment: Segment): Promise<vo
   const file = fileSystem.open(segment.path, "write");
   try {
     const buffer = new Uint8Array(LOG_LIMITS.scanBytes);
-    for (let at = segment.provenBytes; at < segment.sizeBytes; ) {
+    for (let at = segment.provenBytes; at < segment.sizeBytes;) {
       const count = file.read(
         buffer.subarray(0, Math.min(buffer.length, segment.sizeBytes - at)),
         at,

@@ -1,10 +1,10 @@
-import { type Deferred, deferred, type LogIndex } from "../base/index.js";
+import type { LogIndex } from "../base/index.js";
 
 /** Group commit: one sync runs at a time, and all requests made meanwhile share the next one. */
 export class SyncQueue {
   readonly #syncOnce: () => Promise<LogIndex>;
   #running: Promise<void> | undefined;
-  #next: Deferred<LogIndex> | undefined;
+  #next: PromiseWithResolvers<LogIndex> | undefined;
 
   constructor(syncOnce: () => Promise<LogIndex>) {
     this.#syncOnce = syncOnce;
@@ -16,7 +16,7 @@ export class SyncQueue {
 
   /** Requests a sync. The promise settles with the result of a sync that begins after this call. */
   request(): Promise<LogIndex> {
-    this.#next ??= deferred<LogIndex>();
+    this.#next ??= Promise.withResolvers<LogIndex>();
     const { promise } = this.#next;
     this.#running ??= this.#run();
     return promise;

@@ -5,7 +5,7 @@
  * them. It therefore acknowledges them itself, which saves a round trip between the threads.
  */
 
-import type { MessagePort } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { hasField } from "../base/has-field.js";
 import { SequenceMap } from "../base/sequence-map.js";
 import { toWriteResultData } from "../replication/client/node-host.js";
@@ -19,7 +19,7 @@ import {
 import type { CallPort } from "../threads/thread-calls.js";
 import type { Host } from "./open-host.js";
 
-type Port = Pick<MessagePort, "postMessage"> & {
+type Port = Pick<Worker, "postMessage"> & {
   on(event: "message", listener: (message: object) => void): unknown;
 };
 

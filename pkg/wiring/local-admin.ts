@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import type { AdminListener } from "../admin/admin-listener.js";
 import { SERVICE_LIMITS } from "../admin/limits.js";
 import { History } from "../admin/monitoring/history.js";
-import { deferred, once } from "../base/index.js";
+import { once } from "../base/index.js";
 import { messageOf } from "../base/message-of.js";
 import type { Replicator } from "../replication/index.js";
 import type { Logger } from "../runtime/index.js";
@@ -13,7 +13,7 @@ import type { Logger } from "../runtime/index.js";
  */
 export class LocalAdmin {
   readonly #logger: Logger;
-  readonly #attached = deferred<() => Promise<AdminListener>>();
+  readonly #attached = Promise.withResolvers<() => Promise<AdminListener>>();
   #opened: Promise<AdminListener> | undefined;
   #isClosed = false;
 

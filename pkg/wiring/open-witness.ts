@@ -1,4 +1,3 @@
-import { deferred } from "../base/deferred.js";
 import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
 import { once } from "../base/once.js";
 import type { Config } from "../config/index.js";
@@ -51,7 +50,7 @@ export async function openWitness(
   clearStartFailure(dataDir);
   const opened: (() => void | PromiseLike<void>)[] = [() => lock.release()];
   const close = once(() => closeAllInOrder(opened.toReversed()));
-  const { promise: failed, resolve: fail } = deferred<string>();
+  const { promise: failed, resolve: fail } = Promise.withResolvers<string>();
   try {
     const ports = { clock: systemClock, timers: systemTimers, metrics };
     const register = await LeaseRegister.open({

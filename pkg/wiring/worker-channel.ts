@@ -1,4 +1,4 @@
-import type { MessagePort } from "node:worker_threads";
+import type { MessagePort, Worker } from "node:worker_threads";
 import type { FromNode, NodeChannel } from "../replication/index.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Cancel, Logger, Timers } from "../runtime/index.js";
@@ -26,7 +26,7 @@ export interface WorkerChannelDeps {
 
 /** A handle for sending messages to, and stopping, the thread that runs the replication node. */
 interface NodeThread {
-  readonly port: Pick<MessagePort, "postMessage">;
+  readonly port: Pick<Worker, "postMessage">;
   end(): Promise<unknown>;
 }
 
@@ -78,7 +78,7 @@ export class WorkerChannel implements NodeChannel {
       (message: FromWorker) => isChannelMessage(message) && this.#onMessage(message),
     );
     if (port === undefined) serveApplicationStateMachine(worker, stateMachine, this.#deliver);
-    worker.on("error", (error) => this.#onThreadExit(error.message));
+    worker.on("error", (error: Error) => this.#onThreadExit(error.message));
     worker.on("exit", (code) => this.#onThreadExit(`it exited with code ${code}`));
     return { port: worker, end: () => worker.terminate() };
   }

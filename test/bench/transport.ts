@@ -82,7 +82,7 @@ async function serve(role: string): Promise<void> {
   const server = createServer((socket) => {
     const parser = new FrameParser();
     socket.setNoDelay(true);
-    socket.on("data", (bytes) =>
+    socket.on("data", (bytes: Buffer) =>
       parser.push(bytes, (body) => {
         const { i, p } = JSON.parse(Buffer.from(body).toString());
         const last = p.at(-1).Position;
@@ -102,7 +102,7 @@ async function rawCaller(
   socket.setNoDelay(true);
   const waiting = new Map<number, (value: unknown) => void>();
   const parser = new FrameParser();
-  socket.on("data", (bytes) =>
+  socket.on("data", (bytes: Buffer) =>
     parser.push(bytes, (body) => {
       const { i, p } = JSON.parse(Buffer.from(body).toString());
       waiting.get(i)?.(p);
@@ -138,7 +138,7 @@ async function measure(role: string, entries: number, inFlight: number): Promise
   const startMs = performance.now();
   const endMs = startMs + SECONDS * 1000;
   const loop = async () => {
-    for (let at = performance.now(); at < endMs; ) {
+    for (let at = performance.now(); at < endMs;) {
       await caller.call();
       const now = performance.now();
       times.push(now - at);

@@ -105,7 +105,7 @@ async function start(
 
 async function contentOf({ url }: Node): Promise<Content> {
   const nodes: Content["nodes"][number][] = [];
-  for (let cursor = ""; ; ) {
+  for (let cursor = ""; ;) {
     const { body } = await httpRequest(`${url}/nodes?consistency=ONE&limit=${PAGE}${cursor}`);
     nodes.push(...body.items);
     if (body.cursor === undefined) break;

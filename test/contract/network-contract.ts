@@ -194,7 +194,7 @@ const CASES: readonly (readonly [string, (fixture: Fixture) => Promise<void>])[]
         const sent: Uint8Array[] = [];
         let drains: number;
         // Buffers on the way fill first, so the sender may be drained several times.
-        for (let isBlocked = false; !isBlocked; ) {
+        for (let isBlocked = false; !isBlocked;) {
           assert.ok(sent.length * CHUNK_BYTES < BUFFERED_BYTES_MAX, "write never blocks");
           const bytes = new Uint8Array(CHUNK_BYTES).fill(sent.length);
           sent.push(bytes);

@@ -1,7 +1,7 @@
 /** For each test file: seeds the property tests, selects tests and threads, measures CPU time. */
 
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect } from "vitest";
 import { placeNodesOf } from "./placement.js";
 import { REPETITIONS } from "./repetitions.js";

@@ -24,7 +24,7 @@ function isTmpfsUsable(): boolean {
  * @returns the teardown
  */
 export function setup(): (() => void) | undefined {
-  // Tests trust only their own certificates, and Node.js 20 parses this file at every start.
+  // Tests trust only their own certificates, so a node need not parse this file.
   delete process.env.NODE_EXTRA_CA_CERTS;
   precompile(ROOT);
   if (process.env.TMPDIR !== undefined || !scaled(isTmpfsUsable(), false)) return undefined;

@@ -20,6 +20,8 @@ export const bundleUrl = (name: string): string =>
 
 export const NORNICD = path.join(ROOT, BUILD, "cmd/nornicd/main.js");
 export const LAUNCHER = path.join(ROOT, BUILD, "cmd/nornic-replication/main.js");
+/** The argument of `node --require` that replaces the SQLite drivers. */
+export const REGISTER = path.join(ROOT, BUILD, "lib/register.cjs");
 export const NORNICCTL = path.join(ROOT, BUILD, "cmd/nornicctl/main.js");
 
 export type Nornicd = Server;

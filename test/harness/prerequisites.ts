@@ -33,10 +33,6 @@ export const JDBC_DRIVER = "/usr/share/java/postgresql.jar";
 export const NODE_SQLITE3 =
   process.env.NODE_SQLITE3 ?? `/tmp/nornic-sqlite3-${process.getuid?.()}/node_modules/sqlite3`;
 
-/** Has `node`, of a major version with `node:sqlite`, and a better-sqlite3 that runs on it. */
-export const nodeSqliteDirectory = (version: string): string =>
-  `/tmp/nornic-node-sqlite-${process.getuid?.()}/${version}`;
-
 interface Prerequisite {
   /** Completes "needs …". */
   readonly description: string;
@@ -49,11 +45,6 @@ const succeeds = (command: string, ...args: string[]) =>
 const program = (debianPackage: string, command: string, flag = "--version"): Prerequisite => ({
   description: `${command} (Debian package ${debianPackage})`,
   isMet: () => succeeds(command, flag),
-});
-
-const nodeVersion = (version: string): Prerequisite => ({
-  description: `Node.js ${version} (run .ci/install-node-sqlite ${version})`,
-  isMet: () => existsSync(path.join(nodeSqliteDirectory(version), "node")),
 });
 
 const PREREQUISITES = {
@@ -98,9 +89,6 @@ const PREREQUISITES = {
     description: "the npm package sqlite3 (run .ci/install-sqlite3, or set NODE_SQLITE3)",
     isMet: () => existsSync(path.join(NODE_SQLITE3, "build/Release/node_sqlite3.node")),
   },
-  "node-22": nodeVersion("22"),
-  "node-24": nodeVersion("24"),
-  "node-26": nodeVersion("26"),
   linux: { description: "Linux", isMet: () => process.platform === "linux" },
   ipv6: {
     description: "IPv6 on the loopback interface",

@@ -22,7 +22,7 @@ const STATES: Readonly<Record<string, string>> = { I: "idle", T: "in transaction
 
 function rowOf(content: Buffer): string {
   const fields: string[] = [];
-  for (let at = 2; at < content.length; ) {
+  for (let at = 2; at < content.length;) {
     const size = content.readInt32BE(at);
     fields.push(size < 0 ? "NULL" : shown(content.subarray(at + 4, at + 4 + size)));
     at += 4 + Math.max(size, 0);

@@ -1,5 +1,5 @@
 import { expect } from "vitest";
-import { deferred, invariant, type NodeId, toTerm } from "../../pkg/base/index.js";
+import { invariant, type NodeId, toTerm } from "../../pkg/base/index.js";
 import type { CallOptions, PeerMessage } from "../../pkg/replication/ports/index.js";
 import {
   type ReceivedSnapshot,
@@ -176,7 +176,7 @@ export class SnapshotSimulation {
   }
 
   async #cross(message: PeerMessage, options: CallOptions): Promise<PeerMessage> {
-    const { promise, resolve, reject } = deferred<PeerMessage>();
+    const { promise, resolve, reject } = Promise.withResolvers<PeerMessage>();
     const fail = () => reject(new Error("no answer"));
     const { signal } = options;
     signal?.addEventListener("abort", fail);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Float, float, integer } from "../../pkg/storage/values/numbers.js";
 import { PointValue } from "../../pkg/storage/values/point.js";
 import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/storage/values/temporal/calendar.js";

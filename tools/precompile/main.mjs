@@ -1,5 +1,5 @@
 // Writes a copy of a build that starts from V8's bytecode. CI starts thousands of processes and
-// threads, and loading ES modules is about half of each start: Node.js 20 has no code cache for them.
+// threads, and loading ES modules is about half of each start.
 // Each module keeps its code, and only its imports and exports are rewritten.
 // usage: node tools/precompile/main.mjs DIST, which writes DIST/precompiled
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

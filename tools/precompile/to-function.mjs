@@ -1,11 +1,7 @@
 // Rewrites one of esbuild's ES modules as a function for `loader.mjs`.
 import { init, parse } from "es-module-lexer";
 
-await init;
-
-/** The values of the lexer's field `d` for imports that are not calls of `import()`. */
-const STATIC = -1;
-const META = -2;
+await init();
 
 /** `import a, { b as c } from "…"` binds the pattern `{ default: a, b: c }`. */
 function declarationOf(statement, specifier) {
@@ -27,20 +23,24 @@ function declarationOf(statement, specifier) {
 export function toFunction(text) {
   const [imports, exports] = parse(text);
   const isLazy = text.includes("__esm(");
-  if (isLazy || exports.some(({ n, ln }) => n === "default" || ln === undefined)) return undefined;
+  if (
+    isLazy ||
+    exports.some(({ name, localName }) => name === "default" || localName === undefined)
+  )
+    return undefined;
   let declarations = "";
   let body = "";
   let at = 0;
-  for (const { n: specifier, d: kind, ss: start, se: end } of imports) {
-    body += text.slice(at, start);
-    at = kind < 0 ? end : kind;
-    if (kind === STATIC) declarations += declarationOf(text.slice(start, end), specifier);
-    else body += kind === META ? "__meta" : "__load";
+  for (const { type, specifier, dynamicStart, importStart, importEnd } of imports) {
+    body += text.slice(at, importStart);
+    at = type === "dynamic" ? dynamicStart : importEnd;
+    if (type === "static") declarations += declarationOf(text.slice(importStart, at), specifier);
+    else body += type === "dynamic" ? "__load" : "__meta";
   }
   body += text.slice(at).replace(/export\s*\{[^}]*\};(?=\s*(\/\*.*\*\/\s*)?(\/\/.*)?$)/s, "");
-  const result = `return { ${exports.map(({ n, ln }) => `${n}: ${ln}`)} };`;
+  const result = `return { ${exports.map(({ name, localName }) => `${name}: ${localName}`)} };`;
   return {
     source: `(async function (__load, __meta) { "use strict"; ${declarations}${body.replace(/^#!.*/, "")}\n${result} })`,
-    exported: exports.map(({ n }) => n),
+    exported: exports.map(({ name }) => name),
   };
 }

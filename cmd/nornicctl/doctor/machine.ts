@@ -3,12 +3,12 @@ import { totalmem } from "node:os";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
 import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.js";
+import { NODE_MAJOR_MIN } from "../../../pkg/runtime/node/sqlite.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
 import { bytesText, timeText } from "../output.js";
 import type { Finding } from "./finding.js";
 
-const NODE_MIN = [20, 19] as const;
 const MIB = 1024 * 1024;
 const MEMORY_FAIL_BYTES = 128 * MIB;
 const MEMORY_WARN_BYTES = 512 * MIB;
@@ -19,10 +19,9 @@ const WALL_MS_MIN = Date.UTC(2026, 0, 1);
 const CLOCK_TOLERANCE_MS = 2_000;
 
 export function checkNodeVersion(version: string = process.versions.node): Finding {
-  const [major = 0, minor = 0] = version.split(".").map(Number);
-  const enough = major > NODE_MIN[0] || (major === NODE_MIN[0] && minor >= NODE_MIN[1]);
-  if (enough) return { name: "node", status: "ok", detail: version };
-  const next = `install Node ${NODE_MIN.join(".")} or later`;
+  if (Number.parseInt(version, 10) >= NODE_MAJOR_MIN)
+    return { name: "node", status: "ok", detail: version };
+  const next = `install Node.js ${NODE_MAJOR_MIN} or later`;
   return { name: "node", status: "fail", detail: `${version} is too old`, next };
 }
 
@@ -38,7 +37,7 @@ export function checkSqlite(): Finding {
 /** Checks the memory available to this process, honouring container limits. */
 export function checkMemory(): Finding {
   const total = containerLimitBytes() ?? totalmem();
-  const available = Math.min(total, process.availableMemory?.() ?? total);
+  const available = Math.min(total, process.availableMemory());
   const detail = `${bytesText(available)} of ${bytesText(total)} available`;
   const next = "give the node more memory, or stop other processes";
   if (available < MEMORY_FAIL_BYTES) return { name: "memory", status: "fail", detail, next };

@@ -8,7 +8,7 @@
  */
 
 export { freePorts, isFree, loopback, loopbackAddresses } from "./free-ports.js";
-export { type ClusterOptions, type LaunchOptions, LocalCluster } from "./local-cluster.js";
+export { type LaunchOptions, LocalCluster } from "./local-cluster.js";
 export {
   type Exit,
   type ProcessOptions,

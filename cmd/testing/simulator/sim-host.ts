@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import type { Logger } from "../../../pkg/runtime/index.js";
 import {
@@ -38,7 +37,7 @@ export interface SimProcess {
    * Resolves when the simulated process crashes. Callers need it because calls pending in that
    * process never settle.
    */
-  readonly crashed: Deferred<undefined>;
+  readonly crashed: PromiseWithResolvers<undefined>;
   /** Set once the node has started. */
   node?: ApplicationNode<object, unknown, unknown>;
 }
@@ -77,7 +76,7 @@ export class SimHost {
     const random = this.#random.fork(`process-${this.#starts}`);
     const clock = context.time.clock({ skewMs: random.between(-500, 500) });
     const network = new ProcessNetwork(this.#deps.network.host(this.name), clock);
-    const process: SimProcess = { clock, network, crashed: deferred() };
+    const process: SimProcess = { clock, network, crashed: Promise.withResolvers() };
     this.process = process;
     const system = { clock, timers: clock, random, fileSystem: this.#disk, network };
     const definition = recording.instrument(

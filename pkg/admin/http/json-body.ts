@@ -86,9 +86,7 @@ function parseBytes(
 function decode(bytes: Buffer, charset: string): string {
   try {
     if (charset === "utf-8") return UTF_8.decode(bytes);
-    // Without `stream`, Node.js 20 decodes windows-1252 as ISO-8859-1.
-    const decoder = new TextDecoder(charset, { fatal: true });
-    return decoder.decode(bytes, { stream: true }) + decoder.decode();
+    return new TextDecoder(charset, { fatal: true }).decode(bytes);
   } catch {
     const hint = "send UTF-8, or name the encoding in Content-Type, as in charset=windows-1252";
     throw invalid("body", `cannot be decoded as ${charset.slice(0, 32).toUpperCase()}`, hint);

@@ -1,6 +1,5 @@
 import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import type { FastifyReply } from "fastify";
-import { deferred } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 import { MEMORY_LIMITS } from "../memory/limits.js";
 import type { ClientHold } from "../memory/output-memory.js";
@@ -59,7 +58,7 @@ export class ResponseStream {
   async #write(chunk: string | Uint8Array, hold: ClientHold | undefined): Promise<boolean> {
     if (!this.#open || this.#response.destroyed) return false;
     if (this.#response.write(chunk)) return true;
-    const drained = deferred();
+    const drained = Promise.withResolvers<void>();
     const wake = () => drained.resolve();
     this.#response.once("drain", wake).once("close", wake);
     const disconnect = (): void => {

@@ -78,7 +78,7 @@ interface Parser {
 }
 
 /**
- * Drops the requests in the rest of the 64 KiB that were read. Node.js 20 queues them even on a
+ * Drops the requests in the rest of the 64 KiB that were read. Node.js queues them even on a
  * destroyed socket, and has no public means to stop its parser.
  */
 function discardFurtherRequests({ parser }: Socket & { parser?: Parser | null }): void {

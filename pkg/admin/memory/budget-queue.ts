@@ -1,4 +1,4 @@
-import { type ByteBudget, type Deferred, deferred } from "../../base/index.js";
+import type { ByteBudget } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 
 /** Returns reserved memory. Idempotent. */
@@ -11,7 +11,7 @@ interface WaitOptions {
 
 interface Waiter {
   readonly bytes: number;
-  readonly admitted: Deferred<Release | undefined>;
+  readonly admitted: PromiseWithResolvers<Release | undefined>;
 }
 
 /** Other threads release memory without notice, so a waiter also polls. */
@@ -56,7 +56,7 @@ export class BudgetQueue {
 
   /** @returns undefined if the timeout expires or the signal aborts while it is queued */
   async acquire(bytes: number, { timeoutMs, signal }: WaitOptions): Promise<Release | undefined> {
-    const waiter: Waiter = { bytes, admitted: deferred() };
+    const waiter: Waiter = { bytes, admitted: Promise.withResolvers() };
     this.#waiting.add(waiter);
     this.admit();
     const abandon = (): void => {

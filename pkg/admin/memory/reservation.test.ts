@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../test/support/index.js";
-import { byteBudget, deferred } from "../../base/index.js";
+import { byteBudget } from "../../base/index.js";
 import { planMemory } from "../../base/memory-plan.js";
 import { RequestMemory } from "./request-memory.js";
 import { Reservation } from "./reservation.js";
@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
 it("waits for room for two copies before it reads more than 1 MiB of a request", async () => {
   const time = new VirtualTime();
   const plan = planMemory(256 * MIB);
-  const collection = deferred<number>();
+  const collection = Promise.withResolvers<number>();
   const wanted: number[] = [];
   const memory = new RequestMemory({
     plan,

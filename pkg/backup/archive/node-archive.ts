@@ -1,4 +1,4 @@
-import { type Deferred, deferred, toLogIndex } from "../../base/index.js";
+import { toLogIndex } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import type { History, NodeHistory } from "../../replication/history/index.js";
 import type { ArchiveHost, BackupHealth, LogArchive, LogHold } from "../../replication/index.js";
@@ -70,7 +70,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   #atStart = { index: 0, level: 0 };
   /** The last entry that this process has seen in the backup. */
   #uploadedIndex = 0;
-  readonly #ownershipKnown: Deferred = deferred();
+  readonly #ownershipKnown: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   #isClosed = false;
   /** When the backup last held every committed write, or else when it was first configured. */
   #completeAtMs: number;

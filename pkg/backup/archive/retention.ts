@@ -48,7 +48,7 @@ export function expiredObjects(
     for (const { name, index } of history.snapshots) if (index >= from) needed.add(name);
   }
   // A snapshot that one history needs may precede another too, which then keeps all that follows it.
-  for (let size = 0; size !== needed.size; ) {
+  for (let size = 0; size !== needed.size;) {
     size = needed.size;
     for (const history of kept) keepFromFirstNeeded(history, needed);
   }

@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from "../../base/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
 
 type Phase =
@@ -11,7 +10,7 @@ export class Rounds {
   readonly #timers: Timers;
   readonly #round: () => Promise<number>;
   #phase: Phase = { name: "sleeping", cancel: () => {} };
-  #progress: Deferred<boolean> = deferred();
+  #progress = Promise.withResolvers<boolean>();
 
   /** @param round - returns the delay before the next one, and never rejects */
   constructor(timers: Timers, round: () => Promise<number>) {
@@ -39,7 +38,7 @@ export class Rounds {
 
   announce(hasUploaded: boolean): void {
     this.#progress.resolve(hasUploaded);
-    this.#progress = deferred();
+    this.#progress = Promise.withResolvers();
   }
 
   async stop(): Promise<void> {

@@ -116,7 +116,7 @@ export class DirectoryStore implements ObjectStore {
     await this.#checkVolume();
     try {
       const created = await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      for (let at = dirname(path); created !== undefined && at.length >= created.length; ) {
+      for (let at = dirname(path); created !== undefined && at.length >= created.length;) {
         await inheritOwner(at, dirname(created));
         at = dirname(at);
         await syncDirectory(at);

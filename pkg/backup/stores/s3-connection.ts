@@ -1,4 +1,3 @@
-import { deferred } from "../../base/index.js";
 import { delay, type Random, type Timers } from "../../runtime/index.js";
 import { BackupError } from "../errors.js";
 import type { S3Access } from "./s3-access.js";
@@ -133,7 +132,7 @@ export class S3Connection {
     const key = this.#key;
     if (key === undefined) return this.#withCredentialChain(timeoutMs, send);
     const refused: KeyPair[] = [];
-    for (let pair = key.reload(); ; ) {
+    for (let pair = key.reload(); ;) {
       // A client has one pair. The SDK signs asynchronously, so a pair that could change meanwhile
       // would be credited with the response to another.
       if (pair !== this.#pair) {
@@ -191,7 +190,7 @@ export class S3Connection {
     const request = new AbortController();
     const { signal } = request;
     // Credential providers ignore the signal.
-    const aborted = deferred<never>();
+    const aborted = Promise.withResolvers<never>();
     signal.addEventListener("abort", () => aborted.reject(signal.reason));
     const { timers } = this.#deps;
     let isSlow = false;

@@ -187,7 +187,7 @@ export class S3Store implements ObjectStore {
 
   /** Downloads by range, so that a failure repeats only one range. */
   async *get(name: string, firstBytes = PART_BYTES): AsyncIterable<Uint8Array> {
-    for (let at = 0; ; ) {
+    for (let at = 0; ;) {
       const range = await this.#getRange(name, at, at === 0 ? firstBytes : PART_BYTES);
       if (range === undefined) return;
       yield range.bytes;

@@ -105,7 +105,7 @@ class Summarizer {
     }
     // A bare index would be rejected as ambiguous if the store was once restored or has forked.
     const positionOf = (index: number) => entries[index - first.index] ?? before;
-    for (let after: number = before.index; ; ) {
+    for (let after: number = before.index; ;) {
       const changes = await storage.changes(positionOf(after), CHANGES_PER_PAGE);
       for (const { index, effects } of changes) {
         const summary = summaries.get(index);

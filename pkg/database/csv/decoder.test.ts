@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { CsvError, type Dialect, decodeRecords } from "./index.js";
 
@@ -72,7 +72,7 @@ it("stops buffering a file whose record exceeds the limit", () => {
   expect(decode(endless(), FILE)).toBe("record_too_long on line 2");
 });
 
-it("returns the same records and errors wherever the input is split", () => {
+it("returns the same records and errors wherever the input is split", async () => {
   const piece = fc.constantFrom(
     "a",
     ",",
@@ -88,7 +88,7 @@ it("returns the same records and errors wherever the input is split", () => {
   );
   const chunks = fc.array(fc.string({ unit: piece, maxLength: 2 }), { maxLength: 20, size: "max" });
   const file: Dialect = { ...FILE, recordCharsMax: 1_000 };
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, fc.constantFrom<Dialect>(file, CSV, TEXT), (split, dialect) => {
       expect(decode(split, dialect)).toEqual(decode([split.join("")], dialect));
     }),

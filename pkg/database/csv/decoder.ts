@@ -242,7 +242,7 @@ class Scanner {
     const { delimiter, quote, escape: escaper = quote, nullString } = dialect;
     const text = this.#text;
     let field = "";
-    for (let at = start; ; ) {
+    for (let at = start; ;) {
       const end = endOfPlainText(text, at, delimiter, quote);
       field += text.slice(at, end);
       if (text[end] !== quote) {
@@ -283,7 +283,7 @@ class Scanner {
 
   #closingQuote(open: number, quote: string, escaper = quote): number | undefined {
     const text = this.#text;
-    for (let from = open + 1; ; ) {
+    for (let from = open + 1; ;) {
       const at = text.indexOf(quote, from);
       if (at < 0 && this.#isComplete) {
         const line = this.#lineAt(open);

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type Binder, pipeline } from "./binder/binder.js";
 import { bindOptions, withArguments } from "./binder/command-arguments.js";
 import { dependenciesOf } from "./binder/dependencies.js";
@@ -230,7 +229,7 @@ export class PreparedQuery {
   #ownContext(context: QueryContext): QueryContext {
     if (!context.recordsIntents || !this.writes || this.#query === undefined) return context;
     this.#dependencies ??= dependenciesOf(this.#query);
-    return { ...STABLE_SHAPE, ...context, dependencies: this.#dependencies };
+    return { ...context, dependencies: this.#dependencies };
   }
 
   /** Returns warnings about likely mistakes in the query, given the graph it ran on. */

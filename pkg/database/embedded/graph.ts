@@ -1,5 +1,4 @@
 import { type Awaitable, andThen } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { toBookmark } from "../../replication/bookmark.js";
 import { READ_OPTIONS } from "../../replication/options/call-options.js";
 import type { Bookmark, StateReadOptions } from "../../replication/replicator.js";
@@ -148,7 +147,6 @@ export class Graph extends BaseNode<GraphWrites> {
     const convert = this.#deps.conversions;
     const checked = convert.GRAPH_WRITE_OPTIONS.check(options, this.#deps.logger);
     return this.#service.write(operations.map(convert.toStoredOperation), {
-      ...STABLE_SHAPE,
       ...checked,
       isOrdered: true,
     });

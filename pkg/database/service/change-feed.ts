@@ -1,7 +1,7 @@
 import { setMaxListeners } from "node:events";
 import type { ServiceLimits } from "../../admin/limits.js";
 import type { OutputMemory } from "../../admin/memory/output-memory.js";
-import { deferred, type LogIndex, type Position } from "../../base/index.js";
+import type { LogIndex, Position } from "../../base/index.js";
 import type { IdleStreams } from "../../replication/client/idle-streams.js";
 import { ReplicationError } from "../../replication/index.js";
 import type { Cancel, Timers } from "../../runtime/index.js";
@@ -227,7 +227,7 @@ export class ChangeFeed {
    */
   async #waitForChanges(scanned: number, signal: AbortSignal): Promise<void> {
     if (this.#appliedIndex > scanned || signal.aborted || this.#closed) return;
-    const woken = deferred();
+    const woken = Promise.withResolvers<void>();
     const waiter = { scanned, wake: () => woken.resolve() };
     signal.addEventListener("abort", waiter.wake, { once: true });
     this.#waiters.add(waiter);

@@ -4,7 +4,7 @@ import { createTestService } from "../../../test/support/service.js";
 import { parseTokens, SecretDigest } from "../../admin/auth/authentication.js";
 import type { Principal } from "../../admin/auth/principal.js";
 import { SERVICE_LIMITS } from "../../admin/limits.js";
-import { deferred, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
+import { type NodeId, toLogIndex, toTerm } from "../../base/index.js";
 import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
 import { problem } from "../../replication/catalogue.js";
 import { ReplicationError } from "../../replication/index.js";
@@ -283,7 +283,7 @@ describe("operators", () => {
     const { service: writer, replicator } = setUp();
     await writer.write(put("a"));
     const { storage } = replicator;
-    const [reading, through] = [deferred(), deferred()];
+    const [reading, through] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     let runs = 0;
     const recomputeDigest = async (read?: Int32Array) => {
       runs += 1;

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { AccessRecorder, type StatementAccess } from "./access/statement-access.js";
 import type { CastContext } from "./compile/casts.js";
 import { printSql } from "./compile/print.js";
@@ -51,7 +50,6 @@ function prepareSelect(select: Select, options: PrepareContext): PreparedQuery {
   const compiler = new SelectCompiler(context, options.relations, recorder);
   const { sql, columns } = compiler.select(select, undefined);
   return {
-    ...STABLE_SHAPE,
     ...recorder.result(),
     sql: printSql(sql),
     columns: columns.map(withType),
@@ -70,7 +68,7 @@ export function prepareDml(command: WriteCommand, options: PrepareContext): Prep
   const recorder = new AccessRecorder();
   const write = prepareWrite(command, options.relations, context, recorder);
   const columns = write.returning?.columns.map(withType) ?? null;
-  return { ...STABLE_SHAPE, ...recorder.result(), write, columns, parameters: decided() };
+  return { ...recorder.result(), write, columns, parameters: decided() };
 }
 
 const typed = (type: SqlType) => (type === "unknown" ? "text" : type);

@@ -146,7 +146,7 @@ export class KeySet {
     this.#file ??= openScratchFile();
     const { descriptor } = this.#file;
     if (this.#isDirty[frame] === 1)
-      for (let done = 0; done < PAGE_BYTES; )
+      for (let done = 0; done < PAGE_BYTES;)
         done += writeSync(
           descriptor,
           this.#words,

@@ -78,7 +78,7 @@ function rethrow(error: Error): never {
 export async function* fetchBatches(client: SqlClient, query: string): AsyncGenerator<SqlResult> {
   await client.query(`DECLARE exported NO SCROLL CURSOR FOR ${query}`);
   // The batch size follows the size of the rows, which may be a few bytes or several megabytes.
-  for (let count = 8; ; ) {
+  for (let count = 8; ;) {
     const batch = await client.query(`FETCH ${count} FROM exported`);
     yield batch;
     // A node's own connection also ends a batch at a size, so a short one need not be the last.

@@ -1,5 +1,4 @@
 import { type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { FloorGate } from "../../replication/client/floor-gate.js";
 import {
   type MemberCalls,
@@ -112,7 +111,7 @@ export class TransactionManager {
     const isReplicated = replicator.mode() !== "standalone";
     const isCurrent = isReplicated && (level === "LEADER" || replicator.isLeader());
     const after = index === 0 || isCurrent ? undefined : positionAt(index);
-    return replicator.read(level, { ...STABLE_SHAPE, ...options, after });
+    return replicator.read(level, { ...options, after });
   }
 
   /** The leader has applied a grant's index before it sends the grant, so it needs no barrier. */
@@ -120,7 +119,6 @@ export class TransactionManager {
     const { replicator, storage } = this.#deps;
     if (replicator.isLeader()) return storage.committed(positionAt(index));
     return this.#readPosition("ONE", index, {
-      ...STABLE_SHAPE,
       ...options,
       maxLagEntries: Number.MAX_SAFE_INTEGER,
     }).then((at) => storage.committed(at));

@@ -1,5 +1,4 @@
 import type { Position } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { ReadLevel, ReadOptions } from "../../replication/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Activity, SessionClient } from "./activity.js";
@@ -245,7 +244,7 @@ export class Session {
       this.#lockRequests += 1;
       const request = { statement: this.#lockRequests, snapshot: NO_SNAPSHOT, isAdvisory: true };
       const owner = this.#sessionLocks as LockOwner;
-      const response = await owner.acquire([lock], { ...STABLE_SHAPE, ...options, ...request });
+      const response = await owner.acquire([lock], { ...options, ...request });
       if (response.kind === "busy") {
         if (this.#lockCounts.size === 0) void owner.release();
         return false;

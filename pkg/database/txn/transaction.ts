@@ -1,5 +1,4 @@
 import type { Position } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
 import { TransactionError } from "./errors.js";
 import { TXN_LIMITS } from "./limits.js";
@@ -155,11 +154,7 @@ export class Transaction {
     const options = { statement: this.#statement, snapshot, timeoutMs: statement.lockTimeoutMs };
     if (noWait !== undefined) {
       const { report } = noWait;
-      const again = await this.#lock(
-        noWait.locks,
-        { ...STABLE_SHAPE, ...options, noWait: true, report },
-        statement,
-      );
+      const again = await this.#lock(noWait.locks, { ...options, noWait: true, report }, statement);
       if (again !== undefined) return again;
     }
     // The usual commit takes its missing locks in the same request, and needs no other.
@@ -236,7 +231,6 @@ export class Transaction {
     if (missing.length === 0) return true;
     this.#statement += 1;
     const request = {
-      ...STABLE_SHAPE,
       ...options,
       statement: this.#statement,
       snapshot: NO_SNAPSHOT,

@@ -136,7 +136,7 @@ export async function patchContent(
     ftruncateSync(descriptor, content.size);
     let count = 0;
     for (const [offset, bytes] of writes) {
-      for (let at = 0; at < bytes.length; )
+      for (let at = 0; at < bytes.length;)
         at += writeSync(descriptor, bytes, at, bytes.length - at, offset + at);
       count += 1;
       if (count % WRITES_PER_PAUSE === 0) await pause();

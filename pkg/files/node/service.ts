@@ -1,7 +1,6 @@
 /** In the node's thread: decides the phase of the files from the leadership, and sends their entries. */
 
 import { existsSync } from "node:fs";
-import { type Deferred, deferred } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { FloorGate } from "../../replication/client/floor-gate.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
@@ -69,7 +68,7 @@ export class FileService {
   #status: MemberStatus | undefined;
   #cancelTicks: Cancel | undefined;
   /** Rejects at the next entry that fails. */
-  #failure: Deferred<never> | undefined;
+  #failure: PromiseWithResolvers<never> | undefined;
   #closing: Promise<void> | undefined;
   #abortComparison = (): void => {};
   /** The lag at the last line about a long transfer. */
@@ -176,7 +175,7 @@ export class FileService {
     const cancelProgress = repeatInBackground(FILE_LIMITS.tickMs, onProgress);
     try {
       if (this.#state.name !== "publishing" || this.#isDeposed || this.#mustRestart) return;
-      this.#failure = deferred();
+      this.#failure = Promise.withResolvers();
       const drained = this.#thread.calls.call("drain", [{ scans: true }]);
       await Promise.race([drained, this.#failure.promise]);
     } catch (error) {
@@ -196,7 +195,7 @@ export class FileService {
   async synchronize(): Promise<number> {
     const isSettled = (): boolean =>
       this.#state.name === "idle" || this.#state.name === "publishing";
-    for (let waitedMs = 0; !isSettled(); ) {
+    for (let waitedMs = 0; !isSettled();) {
       if (this.#state.name !== "comparing") waitedMs += POLL_MS;
       if (waitedMs > LEADER_WAIT_MS || this.#closing !== undefined)
         throw new ReplicationError("NO_LEADER", "this member's files are not current", {

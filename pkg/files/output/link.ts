@@ -71,7 +71,7 @@ export class OutputLink {
 
   /** Blocks the thread until all its held output is decided. */
   flush(): void {
-    for (this.#ask(); this.#asked.length > 0; ) {
+    for (this.#ask(); this.#asked.length > 0;) {
       // Asynchronous writes cannot complete meanwhile, so TLS takes only one more, which must have all.
       const all = new Set(this.#asked.flatMap((waiters) => [...waiters]));
       this.#asked.fill(new Set()).splice(-1, 1, all);

@@ -26,7 +26,6 @@ export interface StreamHandle {
 }
 
 export interface SocketInternals extends Socket {
-  readonly server?: unknown;
   readonly encrypted?: boolean;
   readonly _secureEstablished?: boolean;
   readonly _isStdio?: boolean;

@@ -122,7 +122,7 @@ export class Cutter {
     const { request, cut, readings, pause } = attempt;
     const canFollow = (file: string): boolean =>
       (readings.get(file)?.trail ?? this.reader.trails.get(file))?.cursor !== undefined;
-    for (let wasLong = false; ; ) {
+    for (let wasLong = false; ;) {
       const changed = await request.changes(cut, pause);
       this.#sending.signal.throwIfAborted();
       const step = stepCut(cut, { changed, wasLong, canFollow });

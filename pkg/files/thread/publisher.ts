@@ -81,7 +81,7 @@ export class Publisher {
     const bytes = Buffer.concat([...this.#chunks.values(), ...this.#ranges]);
     [this.#chunks, this.#changes, this.#ranges, this.#bytes] = [new Map(), [], [], 0];
     this.#part += Number(isPart);
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       signal.throwIfAborted();
       try {
         return await this.#deps.host.send(entry, bytes, { term, isAwaited: isAwaited() });

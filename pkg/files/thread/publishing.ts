@@ -1,6 +1,6 @@
 /** While the disk is the application's: takes cuts for those who wait, and after any change. */
 
-import { type Deferred, deferred, invariant } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
 import { ReplicationError } from "../../replication/errors.js";
@@ -33,7 +33,7 @@ export type Purpose = "commit" | "response" | "stop" | "start";
 
 interface Waiter {
   readonly purpose: Purpose;
-  readonly done: Deferred<void>;
+  readonly done: PromiseWithResolvers<void>;
 }
 
 /** The instance would keep writing to the former file, so it restarts. */
@@ -93,7 +93,7 @@ export class Publishing {
   /** FS-4: resolves when every earlier change is in a committed cut. */
   barrier(purpose: Purpose): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
-    const done = deferred();
+    const done = Promise.withResolvers<void>();
     this.#waiters.push({ purpose, done });
     this.#wake();
     return done.promise;

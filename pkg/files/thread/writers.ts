@@ -58,7 +58,7 @@ export class Writers {
     const deadlineMs = systemClock.monotonicMs() + FILE_LIMITS.stopMs;
     const running = isThorough ? /[RSD]/ : /[RS]/;
     // A process may have started another one meanwhile.
-    for (let count = -1; count !== stopped.size; ) {
+    for (let count = -1; count !== stopped.size;) {
       count = stopped.size;
       const pids = this.pids().filter((pid) => !/T/i.test(statusOf(pid)?.state ?? "T"));
       for (const pid of pids) if (stop(pid)) stopped.add(pid);

@@ -205,7 +205,7 @@ export class WriteGuard {
     const recorded = this.#recorded as Map<string, Set<string>>;
     const keyOf = (one: string): string => `${kind} ${path.dirname(one)}`;
     // The entries of a new directory tell what kind of directory it is. Deeper ones add nothing.
-    for (let above = path.dirname(path.dirname(file)); above !== path.dirname(above); ) {
+    for (let above = path.dirname(path.dirname(file)); above !== path.dirname(above);) {
       if (recorded.get(keyOf(above))?.has(above)) return undefined;
       above = path.dirname(above);
     }

@@ -69,7 +69,7 @@ export class AbortIndex {
     const { last, firstIndex } = log;
     const known = this.#scanned && this.#isInLog(this.#scanned) ? this.#scanned.index : 0;
     try {
-      for (let next = Math.max(first, known + 1, firstIndex); next <= last.index; ) {
+      for (let next = Math.max(first, known + 1, firstIndex); next <= last.index;) {
         const entries = log.read(toLogIndex(next), last.index, READ_BYTES_MAX);
         for (const entry of entries) if (entry.kind === "marker") this.#add(entry, firstIndex);
         next += entries.length;

@@ -204,7 +204,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
     this.#hasDelayed = true;
     try {
       await batch.previous;
-      for (let error = firstError; ; ) {
+      for (let error = firstError; ;) {
         if (error !== undefined) await this.#recover(batch, error);
         await this.#settleAborts(batch, error);
         while (this.#isLeaving) await member.pause(-Infinity);
@@ -293,7 +293,7 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   async #rebuild(reportProgress: Batch["reportProgress"], undone?: LogIndex): Promise<void> {
     this.#isRebuilding = true;
     try {
-      for (let next = await this.inner.rebuildAfterException?.([], undone); next !== undefined; ) {
+      for (let next = await this.inner.rebuildAfterException?.([], undone); next !== undefined;) {
         reportProgress?.();
         next = await this.inner.rebuildAfterException?.(this.#readApplied(next));
       }

@@ -1,4 +1,4 @@
-import { type Awaitable, deferred, isPromiseLike } from "../../base/index.js";
+import { type Awaitable, isPromiseLike } from "../../base/index.js";
 import { onAbort } from "../../base/on-abort.js";
 import type { Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
@@ -39,7 +39,7 @@ export class CallQueue {
   }
 
   readonly #hold: HoldQueue = () => {
-    const { promise, resolve } = deferred();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.#held = promise;
     this.#append(promise);
     return resolve;
@@ -53,7 +53,7 @@ export class CallQueue {
   }
 
   #bounded<T>(waiting: Promise<T>, { timeoutMs, signal }: ApplyOptions): Promise<T> {
-    const ended = deferred<never>();
+    const ended = Promise.withResolvers<never>();
     const end = (): void => ended.reject(this.#expired());
     const cancel = this.#timers.after(timeoutMs || WAIT_MS_MAX, end);
     const unsubscribe = signal && onAbort(signal, end);

@@ -24,7 +24,7 @@ export async function lookUpConflict<Conflict extends { readonly id: string }>(
 ): Promise<Conflict> {
   const open = await store.conflict?.(id);
   if (open !== undefined) return open;
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const { conflicts, next }: Awaited<ReturnType<typeof store.endedConflicts>> =
       await store.endedConflicts(after, PAGE);
     const ended = conflicts.find((conflict) => conflict.id === id);

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import type { Clock } from "../../runtime/index.js";
 import type { ApplyOptions } from "../replicator.js";
 
@@ -17,6 +16,6 @@ export function startCountdown<Options extends Pick<ApplyOptions, "timeoutMs">>(
   return () => {
     const elapsedMs = Math.floor(clock.monotonicMs() - startMs);
     if (elapsedMs === 0) return options;
-    return { ...STABLE_SHAPE, ...options, timeoutMs: Math.max(1, timeoutMs - elapsedMs) };
+    return { ...options, timeoutMs: Math.max(1, timeoutMs - elapsedMs) };
   };
 }

@@ -34,10 +34,7 @@ export { StandaloneReplicator } from "./standalone-replicator.js";
 
 /** The replicator of a configured mode. Narrow it by `kind` or with `instanceof`. */
 export type AnyReplicator =
-  | StandaloneReplicator
-  | HaStandbyReplicator
-  | RaftReplicator
-  | MultiRegionReplicator;
+  StandaloneReplicator | HaStandbyReplicator | RaftReplicator | MultiRegionReplicator;
 export type {
   SalvagedWrite,
   SalvageFile,

@@ -1,6 +1,4 @@
 import {
-  type Deferred,
-  deferred,
   InFlightMap,
   invariant,
   type JsonValue,
@@ -12,7 +10,6 @@ import {
   unreachable,
 } from "../../base/index.js";
 import { onAbort } from "../../base/on-abort.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import {
   type Cancel,
   type Clock,
@@ -144,11 +141,11 @@ export class ReplicatorClient implements Replicator {
   readonly #attempts: Attempts;
   readonly #barriers: SharedBarriers<ReadRequest, Position>;
   readonly #consistency: WriteConsistency | undefined;
-  readonly #requests = new InFlightMap<number, Deferred<NodeResponse>>();
+  readonly #requests = new InFlightMap<number, PromiseWithResolvers<NodeResponse>>();
   readonly #conflictListeners = new Set<(event: ConflictEvent) => void>();
   readonly #listeners = new Set<(event: ReplicatorEvent) => void>();
-  readonly #started = deferred();
-  readonly #stopped = deferred();
+  readonly #started = Promise.withResolvers<void>();
+  readonly #stopped = Promise.withResolvers<void>();
   #channel: NodeChannel | undefined;
   #nextCall = 1;
   #phase: "new" | "starting" | "open" | "closing" | "closed" = "new";
@@ -277,7 +274,7 @@ export class ReplicatorClient implements Replicator {
       attempt,
       timestamp: this.#timestamp(),
       durability,
-      routing: term === undefined ? routing : { ...STABLE_SHAPE, ...routing, term },
+      routing: term === undefined ? routing : { ...routing, term },
       claim,
       deadlineMs: explicitMs ? this.#deps.clock.monotonicMs() + timeoutMs : undefined,
     });
@@ -306,7 +303,7 @@ export class ReplicatorClient implements Replicator {
     if (this.#awaitingStart >= limits.pendingProposalsMax) throw starting();
     const timeoutMs = options.timeoutMs || limits.commitTimeoutMs;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
-    const timeout = deferred<never>();
+    const timeout = Promise.withResolvers<never>();
     const abort = () => timeout.reject(starting());
     const cancel = timers.after(timeoutMs, abort);
     options.signal?.addEventListener("abort", abort, { once: true });
@@ -364,7 +361,7 @@ export class ReplicatorClient implements Replicator {
       const named = first.level ?? options.level;
       if (named !== undefined) return this.#read(named, options);
       const { readLevel = "ONE" } = this.#deps;
-      return this.#read(readLevel, { ...STABLE_SHAPE, ...options, seesOwnWrites: true });
+      return this.#read(readLevel, { ...options, seesOwnWrites: true });
     } catch (error) {
       return Promise.reject(error);
     }
@@ -564,7 +561,7 @@ export class ReplicatorClient implements Replicator {
   ): Promise<NodeResponse> {
     const call = this.#nextCall;
     this.#nextCall += 1;
-    const response = deferred<NodeResponse>();
+    const response = Promise.withResolvers<NodeResponse>();
     this.#requests.set(call, response);
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
     const message = buildMessage(call);
@@ -599,7 +596,7 @@ export class ReplicatorClient implements Replicator {
       given,
       this.logger,
     );
-    const cancelled = deferred<NodeId>();
+    const cancelled = Promise.withResolvers<NodeId>();
     const cancel = this.#deps.timers.after(timeoutMs, () =>
       cancelled.reject(
         new ReplicationError("NO_LEADER", `no leader within ${timeoutMs / 1_000} s`),

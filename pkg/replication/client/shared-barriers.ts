@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from "../../base/index.js";
 import { onAbort } from "../../base/on-abort.js";
 import type { Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
@@ -10,7 +9,7 @@ import { ReplicationError } from "../errors.js";
 export class SharedBarriers<Request, Result> {
   readonly #timers: Timers;
   readonly #send: (request: Request) => Promise<Result>;
-  readonly #unsent = new Map<string, { request: Request; result: Deferred<Result> }>();
+  readonly #unsent = new Map<string, { request: Request; result: PromiseWithResolvers<Result> }>();
   #inFlight = 0;
 
   constructor(timers: Timers, send: (request: Request) => Promise<Result>) {
@@ -26,7 +25,7 @@ export class SharedBarriers<Request, Result> {
     let barrier = this.#unsent.get(name);
     if (barrier === undefined) {
       if (this.#unsent.size === 0) this.#scheduleFlush();
-      barrier = { request, result: deferred() };
+      barrier = { request, result: Promise.withResolvers() };
       this.#unsent.set(name, barrier);
     }
     const { promise } = barrier.result;
@@ -51,7 +50,7 @@ export class SharedBarriers<Request, Result> {
     else this.#timers.soon(() => this.flush());
   }
 
-  async #run(request: Request, result: Deferred<Result>): Promise<void> {
+  async #run(request: Request, result: PromiseWithResolvers<Result>): Promise<void> {
     this.#inFlight += 1;
     try {
       result.resolve(await this.#send(request));

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.js";
 import { type Clock, delay, type Timers } from "../../runtime/index.js";
 import type { Command } from "../command.js";
 import { ReplicationError } from "../errors.js";
@@ -82,7 +82,7 @@ export class WriteConsistency {
   #isPolling = false;
   #lastCall = 0;
   #inFlight = 0;
-  #drained: Deferred | undefined;
+  #drained: PromiseWithResolvers<void> | undefined;
 
   constructor(deps: WriteConsistencyDeps) {
     this.#deps = deps;
@@ -127,7 +127,7 @@ export class WriteConsistency {
   /** Resolves when no admitted write is in flight, or after `timeoutMs`. */
   async drain(timeoutMs: number): Promise<void> {
     if (this.#inFlight === 0) return;
-    const drained = deferred();
+    const drained = Promise.withResolvers<void>();
     this.#drained = drained;
     const cancel = this.#deps.timers.after(timeoutMs, () => drained.resolve());
     await drained.promise;

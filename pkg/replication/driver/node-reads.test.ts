@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { deferred, type LogIndex, type Position, type Term } from "../../base/index.js";
+import type { LogIndex, Position, Term } from "../../base/index.js";
 import type { CoreView } from "../core/effects.js";
 import type { SettleRead } from "../mode/mode.js";
 import { NodeReads } from "./node-reads.js";
@@ -7,7 +7,7 @@ import { NodeReads } from "./node-reads.js";
 const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as Term });
 
 it("DR-13 a read waits for delayed entries, and is pending until it completes", async () => {
-  const caughtUp = deferred();
+  const caughtUp = Promise.withResolvers<void>();
   let applied = at(1);
   const requested: SettleRead[] = [];
   const responses: unknown[] = [];

@@ -1,11 +1,4 @@
-import {
-  closeAllInOrder,
-  type Deferred,
-  deferred,
-  type JsonValue,
-  type NodeId,
-  type Position,
-} from "../../base/index.js";
+import { closeAllInOrder, type JsonValue, type NodeId, type Position } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
 import type { AbortingStateMachine } from "../abort/aborting-state-machine.js";
@@ -146,7 +139,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #leaseMirror: LeaseMirror | undefined;
   readonly #deps: NodeDeps<State, I, E>;
   readonly #driver: Driver<State, I, E>;
-  readonly #ready: Deferred = deferred();
+  readonly #ready: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   readonly #reads: NodeReads;
   readonly #compactor: Compactor;
   readonly #disk: DiskMonitor;
@@ -173,7 +166,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   readonly #resultStartsMs: number[] = [];
   readonly #largeEntries: LargeEntries;
   readonly #latency: LatencyHistory;
-  #drained: Deferred | undefined;
+  #drained: PromiseWithResolvers<void> | undefined;
   #lastView: CoreView;
   #housekeeping: Cancel | undefined;
   #retry: Cancel | undefined;
@@ -847,7 +840,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
     this.#scrubber.close();
     this.#retry?.();
     if (this.#pendingCount > 0 && this.#driver.failure === undefined) {
-      this.#drained = deferred();
+      this.#drained = Promise.withResolvers<void>();
       const leftMs = Math.max(0, drainUntilMs - clock.monotonicMs());
       const cancel = timers.after(leftMs, () => this.#drained?.resolve());
       await this.#drained.promise;

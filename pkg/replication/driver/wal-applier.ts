@@ -1,10 +1,4 @@
-import {
-  type Deferred,
-  deferred,
-  invariant,
-  type LogIndex,
-  type Position,
-} from "../../base/index.js";
+import { invariant, type LogIndex, type Position } from "../../base/index.js";
 import type { Cancel, Clock, Timers } from "../../runtime/index.js";
 import type { Input } from "../core/effects.js";
 import type { ReplicationLimits } from "../limits.js";
@@ -64,7 +58,7 @@ export class WalApplier {
   /** DR-13: set while entries that no request waits for are delayed to form a larger batch. */
   #batchTimer: Cancel | undefined;
   /** Resolves when the entries delayed for batching, and any requested meanwhile, are applied. */
-  #catchingUp: Deferred | undefined;
+  #catchingUp: PromiseWithResolvers<void> | undefined;
   #applyCalls = 0;
   /**
    * The last submitted batch ends in a verification marker or a format level change, so nothing
@@ -133,7 +127,7 @@ export class WalApplier {
    */
   catchUp(): Promise<void> | undefined {
     if (this.#batchTimer === undefined) return this.#catchingUp?.promise;
-    const catchingUp = deferred();
+    const catchingUp = Promise.withResolvers<void>();
     this.#catchingUp = catchingUp;
     try {
       this.#submitBatches();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { LogIndex, Term } from "../../base/index.js";
 import { ReplicationError } from "../errors.js";
@@ -20,8 +20,8 @@ const write = fc.record(
 );
 
 describe("forwarded write encoding", () => {
-  it("FW-1 round-trips payloads and requested durabilities", () => {
-    fc.assert(
+  it("FW-1 round-trips payloads and requested durabilities", async () => {
+    await fc.assert(
       fc.property(fc.array(write, { maxLength: 40 }), (writes) => {
         const message = forwardMessage(writes);
         expect(message.type).toBe(MessageType.forward);

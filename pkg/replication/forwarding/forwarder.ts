@@ -371,7 +371,7 @@ export class Forwarder {
 
   #send(leader: NodeId, writes: readonly PendingWrite[]): void {
     const isLocal = leader === this.#deps.self;
-    for (let start = 0; start < writes.length; ) {
+    for (let start = 0; start < writes.length;) {
       const count = isLocal ? writes.length : messageEnd(writes, start) - start;
       const sent = count === writes.length ? writes : writes.slice(start, start + count);
       start += count;

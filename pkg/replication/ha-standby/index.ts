@@ -20,4 +20,3 @@
 
 export type { HaSettings } from "./mode-deps.js";
 export { openHaStandby } from "./open-ha-standby.js";
-export type { PeerAddress } from "./peers.js";

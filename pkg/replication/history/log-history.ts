@@ -48,7 +48,7 @@ const SCAN_BYTES = 1024 * 1024;
 export function lastWriteOf(log: Pick<LogStore, "base" | "last" | "read">): number {
   for (let end: number = log.last.index; end > log.base.index; end -= SCAN_ENTRIES) {
     let found: Entry | undefined;
-    for (let next = Math.max(log.base.index, end - SCAN_ENTRIES) + 1; next <= end; ) {
+    for (let next = Math.max(log.base.index, end - SCAN_ENTRIES) + 1; next <= end;) {
       const entries = log.read(next as LogIndex, end as LogIndex, SCAN_BYTES);
       found = entries.findLast(isWrite) ?? found;
       next += entries.length;

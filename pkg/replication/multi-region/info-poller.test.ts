@@ -1,19 +1,19 @@
 import { expect, test } from "vitest";
 import { settle, VirtualTime } from "../../../test/support/index.js";
-import { type Deferred, deferred, type LogIndex } from "../../base/index.js";
+import type { LogIndex } from "../../base/index.js";
 import type { RegionInfo } from "../ports/index.js";
 import { RegionInfoPoller } from "./info-poller.js";
 
 function open(pauseMs = 0) {
   const time = new VirtualTime();
-  const asked: Deferred<RegionInfo | undefined>[] = [];
+  const asked: PromiseWithResolvers<RegionInfo | undefined>[] = [];
   const seen: number[] = [];
   const failures: unknown[] = [];
   const state = { applied: 1 };
   const poller = new RegionInfoPoller({
     log: {
       facts: () => {
-        const answer = deferred<RegionInfo | undefined>();
+        const answer = Promise.withResolvers<RegionInfo | undefined>();
         asked.push(answer);
         return answer.promise;
       },

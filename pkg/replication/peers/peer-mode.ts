@@ -1,6 +1,5 @@
 import { join } from "node:path";
 import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
 import { type Cancel, delay, noMetrics } from "../../runtime/index.js";
 import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "../admin/admin-rpc.js";
 import { callMembers, type MemberCall } from "../admin/member-requests.js";
@@ -82,8 +81,7 @@ type PeerState = LogState & {
   } | null;
 };
 type TickInput =
-  | { readonly kind: "tick" }
-  | { readonly kind: "stalled"; readonly missedTicks: number };
+  { readonly kind: "tick" } | { readonly kind: "stalled"; readonly missedTicks: number };
 
 /**
  * Base class of the replication modes that have peers. It sends timer ticks to the core, and
@@ -473,7 +471,7 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     request: CoreRequest<I>,
     callback: (result: T | Refusal) => void,
   ): void {
-    this.input({ ...STABLE_SHAPE, ...request, ticket: this.host.tickets.issue(callback) } as I);
+    this.input({ ...request, ticket: this.host.tickets.issue(callback) } as I);
   }
 
   /** Starts the tick timer and the background work that involves peers. */

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type NodeId } from "../../base/index.js";
+import type { NodeId } from "../../base/index.js";
 import type { Clock } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import { MessageType, type PeerMessage } from "../ports/index.js";
@@ -9,7 +9,7 @@ const PENDING_REQUESTS_MAX = 4_096;
 export const EMPTY_ACK: PeerMessage = { type: MessageType.taken, payload: null };
 
 interface PendingRequest {
-  readonly response: Deferred<PeerMessage>;
+  readonly response: PromiseWithResolvers<PeerMessage>;
   /** The index of the last log entry in the request; 0 if the request had no entries. */
   readonly upTo: number;
   readonly sinceMs: number;
@@ -38,7 +38,7 @@ export class PendingPeerRequests {
     }
     if (requests.length >= PENDING_REQUESTS_MAX)
       drop(requests.shift(), "too many pending requests");
-    const response = deferred<PeerMessage>();
+    const response = Promise.withResolvers<PeerMessage>();
     requests.push({ response, upTo, sinceMs: this.#clock.monotonicMs() });
     return response.promise;
   }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { LogIndex } from "../../base/index.js";
 import {
@@ -90,7 +90,7 @@ describe("progress", () => {
     expect(onAcknowledged(waiting, at(50))).toMatchObject({ phase: "replicate", next: 51 });
   });
 
-  it("RA-24 keeps its invariants and a monotonic match index for any event sequence", () => {
+  it("RA-24 keeps its invariants and a monotonic match index for any event sequence", async () => {
     const index = fc.nat(30).map(at);
     const event = fc.oneof(
       index.map((match) => (p: Progress) => onAcknowledged(p, match)),
@@ -112,7 +112,7 @@ describe("progress", () => {
       fc.constantFrom((p: Progress) => onSendRequested(p, 1), toProbe, onDisconnected),
       index.map((min) => (p: Progress) => (min >= p.next ? toSnapshot(p, min) : p)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 60 }), (events) => {
         let progress = createProgress(at(10));
         for (const next of events) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { countVotes, hasQuorum, majority, quorumReached } from "./quorum.js";
 
@@ -7,8 +7,8 @@ const members = fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength: 7 });
 const chosen = fc.uniqueArray(fc.nat(9), { maxLength: 10 });
 
 describe("quorum", () => {
-  it("RA-17 returns the highest value that a majority has reached", () => {
-    fc.assert(
+  it("RA-17 returns the highest value that a majority has reached", async () => {
+    await fc.assert(
       fc.property(values, (list) => {
         const electorate = { voters: list.map((_, at) => at), outgoing: [] };
         const reached = quorumReached(electorate, (at) => list[at] as number);
@@ -19,8 +19,8 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 any two quorums of a configuration intersect, joint or not", () => {
-    fc.assert(
+  it("RA-17 any two quorums of a configuration intersect, joint or not", async () => {
+    await fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
         const electorate = { voters, outgoing };
         const both = [a, b].every((set) => hasQuorum(electorate, (member) => set.includes(member)));
@@ -29,8 +29,8 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 a joint quorum intersects every quorum of the old and the new voters", () => {
-    fc.assert(
+  it("RA-17 a joint quorum intersects every quorum of the old and the new voters", async () => {
+    await fc.assert(
       fc.property(members, members, chosen, chosen, (voters, outgoing, a, b) => {
         if (!hasQuorum({ voters, outgoing }, (member) => a.includes(member))) return;
         for (const list of [voters, outgoing]) {
@@ -41,9 +41,9 @@ describe("quorum", () => {
     );
   });
 
-  it("RA-17 an election is pending exactly while it can still be won", () => {
+  it("RA-17 an election is pending exactly while it can still be won", async () => {
     const vote = fc.constantFrom(true, false, undefined);
-    fc.assert(
+    await fc.assert(
       fc.property(members, fc.array(vote, { minLength: 10, maxLength: 10 }), (voters, votes) => {
         const electorate = { voters, outgoing: [] };
         const yes = voters.filter((member) => votes[member] === true).length;

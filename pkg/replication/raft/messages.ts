@@ -46,13 +46,7 @@ export interface VoteRequest {
  * - `lost`: the voter lost acknowledged entries.
  */
 export type VoteRefusal =
-  | "log_behind"
-  | "leader_active"
-  | "removed"
-  | "already_bootstrapped"
-  | "voted"
-  | "stale"
-  | "lost";
+  "log_behind" | "leader_active" | "removed" | "already_bootstrapped" | "voted" | "stale" | "lost";
 
 /** Wire type 2, or 27 for a pre-vote. `forTerm` and `preVote` echo the request. */
 export interface VoteResponse {

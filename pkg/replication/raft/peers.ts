@@ -22,10 +22,7 @@ export interface RaftPeersDeps {
 }
 
 type ResponseKind =
-  | "vote_response"
-  | "append_response"
-  | "heartbeat_response"
-  | "read_index_response";
+  "vote_response" | "append_response" | "heartbeat_response" | "read_index_response";
 
 const RESPONSE_KIND_OF: Readonly<Partial<Record<RaftMessage["kind"], ResponseKind>>> = {
   vote_request: "vote_response",

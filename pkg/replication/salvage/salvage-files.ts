@@ -365,7 +365,7 @@ function writeAll(
   const head = { format: FORMAT, node, primary, epoch, first: first.index, last, at };
   put(`${JSON.stringify({ ...head, compacted: compacted || undefined })}\n`);
   let commands = 0;
-  for (let next = first.index; next <= last; ) {
+  for (let next = first.index; next <= last;) {
     const entries = read(next).filter(({ index }) => index <= last);
     if (entries.length === 0) throw new Error(`entry ${next} cannot be read`);
     commands += entries.filter(({ kind }) => kind === "command").length;

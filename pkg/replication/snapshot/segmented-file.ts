@@ -64,7 +64,7 @@ export class SegmentedFile {
     bytes: Uint8Array,
     position: number,
   ): Generator<[segment: number, part: Uint8Array, offset: number]> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       const offset = (position + done) % this.#segmentBytes;
       const part = bytes.subarray(done, done + this.#segmentBytes - offset);
       yield [Math.floor((position + done) / this.#segmentBytes), part, offset];

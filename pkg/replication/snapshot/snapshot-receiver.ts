@@ -2,8 +2,6 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import {
   BoundedQueue,
-  type Deferred,
-  deferred,
   InvariantViolation,
   invariant,
   type LogIndex,
@@ -84,7 +82,7 @@ export interface SnapshotReceiverDeps {
 interface QueuedRequest {
   readonly from: NodeId;
   readonly request: SnapshotRequest;
-  readonly answer: Deferred<SnapshotReply>;
+  readonly answer: PromiseWithResolvers<SnapshotReply>;
 }
 
 /** Progress of the incoming transfer, for status reports. */
@@ -109,7 +107,7 @@ export class SnapshotReceiver {
    * and checksums block the loop.
    */
   readonly #queue: BoundedQueue<QueuedRequest>;
-  readonly #responses = new Map<number, Deferred<SnapshotReply>>();
+  readonly #responses = new Map<number, PromiseWithResolvers<SnapshotReply>>();
   #lastTicket = 0;
   /**
    * The request being handled. It is kept here because the steps that follow need its payload: the
@@ -173,7 +171,7 @@ export class SnapshotReceiver {
    */
   async receive(from: NodeId, request: SnapshotRequest): Promise<SnapshotReply> {
     if (this.#closed) throw closedError();
-    const response = deferred<SnapshotReply>();
+    const response = Promise.withResolvers<SnapshotReply>();
     if (!this.#queue.push({ from, request, answer: response })) {
       throw new ReplicationError("OVERLOADED", "too many snapshot requests are waiting");
     }

@@ -1,8 +1,6 @@
 import { setMaxListeners } from "node:events";
 import {
   BoundedQueue,
-  type Deferred,
-  deferred,
   InvariantViolation,
   type JsonValue,
   type LogIndex,
@@ -167,7 +165,7 @@ class Attempt {
   readonly #chunks = new Map<number, SourceChunk>();
   readonly #outbox: BoundedQueue<Extract<SenderEffect, { kind: "send_chunk" }>>;
   readonly #calls = new AbortController();
-  readonly #outcome: Deferred<SenderOutcome> = deferred();
+  readonly #outcome = Promise.withResolvers<SenderOutcome>();
   #loading: Promise<void> = Promise.resolve();
   #freed = 0;
   #state: SenderState;

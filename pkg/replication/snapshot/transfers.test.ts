@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { deferred } from "../../base/index.js";
 import { silentLogger } from "../../runtime/index.js";
 import { nodeFileSystem, systemRandom, systemTimers } from "../../runtime/node/index.js";
 import { SnapshotTransfers } from "./transfers.js";
@@ -10,7 +9,7 @@ import { SnapshotTransfers } from "./transfers.js";
 it("RA-21 retains the log while a snapshot is still being created, and releases it after a failure", async () => {
   const directory = mkdtempSync(path.join(tmpdir(), "transfers-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const creation = deferred<never>();
+  const creation = Promise.withResolvers<never>();
   let index = 100;
   const host = { term: () => 1, applied: () => ({ index, term: 1 }), connection: () => ({}) };
   const deps = {

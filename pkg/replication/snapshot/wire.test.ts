@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { toLogIndex, toTerm } from "../../base/index.js";
 import { decodeEnvelope, encodeFrame } from "../../transport/index.js";
@@ -93,14 +93,14 @@ const replyOf = (payload: Payload) =>
   replyFromPeer({ type: MessageType.installSnapshotResponse, payload });
 
 describe("snapshot transfer messages", () => {
-  it("round-trip through the wire format", () => {
-    fc.assert(
+  it("round-trip through the wire format", async () => {
+    await fc.assert(
       fc.property(request, (value) => {
         expect(plain(requestFromPeer(cross(requestToPeer(value))))).toEqual(plain(value));
       }),
       { numRuns: 500 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(reply, (value) => {
         expect(replyFromPeer(cross(replyToPeer(value)))).toEqual(value);
       }),
@@ -108,7 +108,7 @@ describe("snapshot transfer messages", () => {
     );
   });
 
-  it("are refused with the name of any missing or invalid field (FC-138)", () => {
+  it("are refused with the name of any missing or invalid field (FC-138)", async () => {
     const wrongs = [undefined, {}, [], "", "x\n", -1, 1.5, 2 ** 53, new Uint8Array(0)];
     const check = (payload: PeerPayload, read: (payload: Payload) => unknown) => {
       for (const name of Object.keys(payload as Payload)) {
@@ -123,16 +123,16 @@ describe("snapshot transfer messages", () => {
         }
       }
     };
-    for (const value of fc.sample(request, { seed: 3, numRuns: 60 })) {
+    for (const value of await fc.sample(request, { seed: 3, numRuns: 60 })) {
       check(requestToPeer(value).payload, requestOf);
     }
-    for (const value of fc.sample(reply, { seed: 3, numRuns: 60 })) {
+    for (const value of await fc.sample(reply, { seed: 3, numRuns: 60 })) {
       check(replyToPeer(value).payload, replyOf);
     }
   });
 
-  it("are refused if the type, position, length or checksum is invalid", () => {
-    const [offer] = fc.sample(request, { seed: 1, numRuns: 40 }).filter(isOffer);
+  it("are refused if the type, position, length or checksum is invalid", async () => {
+    const [offer] = (await fc.sample(request, { seed: 1, numRuns: 40 })).filter(isOffer);
     const good = requestToPeer(offer as SnapshotRequest).payload as Payload;
     const field = (more: Payload) => refusedField(() => requestOf({ ...good, ...more }));
     expect(field({})).toBe(undefined);

@@ -215,7 +215,7 @@ export function isNewLog(
   end: LogIndex = log.last.index,
 ): boolean {
   if (log.base.index > 0 || end > log.last.index) return false;
-  for (let next = 1; next <= end; ) {
+  for (let next = 1; next <= end;) {
     const entries = log.read(next as LogIndex, end, SCAN_BYTES);
     if (entries.some(({ kind }) => kind === "command" || kind === "level")) return false;
     next += entries.length;

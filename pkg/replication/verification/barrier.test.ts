@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/support/index.js";
-import { deferred, type LogIndex, NO_POSITION, type Term } from "../../base/index.js";
+import { type LogIndex, NO_POSITION, type Term } from "../../base/index.js";
 import { noMetrics, silentLogger } from "../../runtime/index.js";
 import { createMemoryStorage } from "../../storage/index.js";
 import { openSegmentedLog } from "../../wal/index.js";
@@ -53,7 +53,7 @@ test("VF-1 pauses apply until a marker is handled, and answers its proposer", as
   log.append([put("a"), put("b"), entries.other("marker"), put("c"), entries.other("marker")]);
   await log.sync();
   const storage = createMemoryStorage();
-  const paused = deferred();
+  const paused = Promise.withResolvers<void>();
   const markers: Entry[] = [];
   const answers: TicketResult[] = [];
   const driver = new Driver(

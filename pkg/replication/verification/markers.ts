@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
+import type { LogIndex, NodeId } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import { ReplicationError } from "../errors.js";
 import type { Write, WriteResult } from "../mode/tickets.js";
@@ -19,7 +19,7 @@ export interface MarkersDeps {
 /** Proposes markers, and tracks them until this node has applied them. */
 export class Markers {
   readonly #deps: MarkersDeps;
-  readonly #open = new Map<string, Deferred<LogIndex>>();
+  readonly #open = new Map<string, PromiseWithResolvers<LogIndex>>();
   #last = 0;
   #closed = false;
 
@@ -36,7 +36,7 @@ export class Markers {
     this.#checkLeads();
     this.#last += 1;
     const id = `${self}-${clock.wallMs()}-${this.#last}${isFull ? FULL_SUFFIX : ""}`;
-    const marked = deferred<LogIndex>();
+    const marked = Promise.withResolvers<LogIndex>();
     this.#open.set(id, marked);
     const onAnswer = (answer: WriteResult) => {
       if ("refused" in answer) marked.reject(answer.refused);

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type LogIndex, type NodeId } from "../../base/index.js";
+import type { LogIndex, NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
 import type { Overruling } from "../abort/overruling.js";
@@ -81,7 +81,7 @@ interface PinnedContent {
 
 interface Waiting {
   readonly index: LogIndex;
-  readonly reached: Deferred<void>;
+  readonly reached: PromiseWithResolvers<void>;
 }
 
 /**
@@ -106,7 +106,7 @@ export class Replica {
   #started = false;
   #closed = false;
   /** Resolves when this node closes. */
-  readonly #stop: Deferred<undefined> = deferred();
+  readonly #stop = Promise.withResolvers<undefined>();
   #barrier: Promise<void> = Promise.resolve();
   /** The status of this replica's latest repair. */
   #progress: { readonly index: LogIndex; state: VerifyAnswers["progress"] } | undefined;
@@ -116,7 +116,7 @@ export class Replica {
   #shortage: string | undefined;
   #incoming: IncomingSnapshot | undefined;
   #cancelDiscard: Cancel | undefined;
-  #arrival: Deferred<void> | undefined;
+  #arrival: PromiseWithResolvers<void> | undefined;
   /** VF-21: the unresolved difference that the leader last reported. */
   unresolved: Divergence | undefined;
   /** See `Digest.resultsShard`. Known from the first marker on. */
@@ -383,7 +383,7 @@ export class Replica {
     if (Math.max(this.#pinned?.index ?? 0, this.#deps.host.applied()) >= index) return;
     if (this.#waiting.length >= VERIFY_LIMITS.waitingMax)
       throw new Error("too many queries are waiting");
-    const reached = deferred();
+    const reached = Promise.withResolvers<void>();
     const one = { index, reached };
     this.#waiting.push(one);
     const cancel = this.#deps.timers.after(VERIFY_LIMITS.reachMsMax, () => reached.resolve());
@@ -608,9 +608,9 @@ export class Replica {
   async #awaitSnapshot(source: NodeId, index: LogIndex): Promise<void> {
     const { host, timers } = this.#deps;
     const { transferPollMs, pollFailuresMax } = VERIFY_LIMITS;
-    for (let misses = 0; misses < pollFailuresMax && !this.#closed; ) {
+    for (let misses = 0; misses < pollFailuresMax && !this.#closed;) {
       if (this.#incoming?.index === index) return;
-      const arrival = deferred();
+      const arrival = Promise.withResolvers<void>();
       this.#arrival = arrival;
       const cancel = timers.after(transferPollMs, () => arrival.resolve());
       await this.#unlessClosing(arrival.promise);

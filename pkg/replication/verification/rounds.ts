@@ -335,7 +335,7 @@ export class Rounds {
   ): Promise<{ readonly isDone: boolean; readonly failure?: string | undefined }> {
     this.#lastMark = index;
     const { transferPollMs, pollFailuresMax, reachMsMax } = VERIFY_LIMITS;
-    for (let misses = 0; misses < pollFailuresMax; ) {
+    for (let misses = 0; misses < pollFailuresMax;) {
       const query = { kind: "progress" } as const;
       const reply = await this.#host.ask(node, index, query, 2 * reachMsMax);
       if (reply.status === "ready" && reply.result !== "running")

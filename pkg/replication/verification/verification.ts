@@ -1,10 +1,4 @@
-import {
-  type Deferred,
-  deferred,
-  type JsonValue,
-  type LogIndex,
-  type NodeId,
-} from "../../base/index.js";
+import type { JsonValue, LogIndex, NodeId } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { sh } from "../../base/shell.js";
 import { delay, type FileSystem, type Metrics } from "../../runtime/index.js";
@@ -92,7 +86,7 @@ export class Verification {
   #nextHandOverMs: number = Number.NEGATIVE_INFINITY;
   #request: SnapshotRequest | undefined;
   readonly #unresponsive = new Map<NodeId, string>();
-  #running: Deferred<void> | undefined;
+  #running: PromiseWithResolvers<void> | undefined;
   #lastRound: RoundSummary | undefined;
   #closed = false;
 
@@ -366,7 +360,7 @@ export class Verification {
   }
 
   async #exclusively<T>(body: () => Promise<T>): Promise<T> {
-    const running = deferred<void>();
+    const running = Promise.withResolvers<void>();
     this.#running = running;
     try {
       return await body();

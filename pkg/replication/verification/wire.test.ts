@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type NodeId, toLogIndex } from "../../base/index.js";
 import { decodeEnvelope, encodeFrame } from "../../transport/index.js";
@@ -78,8 +78,8 @@ const answer = fc.oneof(
 );
 
 describe("verification messages", () => {
-  test("queries round-trip", () => {
-    fc.assert(
+  test("queries round-trip", async () => {
+    await fc.assert(
       fc.property(fc.nat().map(toLogIndex), query, (index, asked) => {
         const message = cross(requestToPeer({ index, query: asked }));
         expect(message.type).toBe(MessageType.verify);
@@ -89,8 +89,8 @@ describe("verification messages", () => {
     );
   });
 
-  test("responses round-trip", () => {
-    fc.assert(
+  test("responses round-trip", async () => {
+    await fc.assert(
       fc.property(answer, fc.boolean(), ([kind, result], quarantined) => {
         const reply = {
           status: "ready",

@@ -11,7 +11,7 @@ const PROGRAM = `
   const heldBytes = anonymousBytes();
   globalThis.rows = undefined;
   collectThisThread();
-  // Node.js 20 unmaps the pages in the background.
+  // V8 may unmap the pages in the background.
   const freedMib = () => (heldBytes - anonymousBytes()) / 2 ** 20;
   for (let polls = 0; polls < 1000 && freedMib() <= 50; polls += 1)
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10);

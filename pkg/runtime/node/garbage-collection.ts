@@ -25,15 +25,6 @@ interface Request {
 
 let gc: ((options?: { readonly type: string; readonly flavor?: string }) => void) | undefined;
 
-/**
- * Runs a full collection that returns the emptied pages to the kernel. From V8 12 (Node.js 22), an
- * ordinary one keeps them in a pool for each thread. V8 11 takes any options for a minor collection.
- */
-function collectAndRelease(collect: NonNullable<typeof gc>): void {
-  if (Number.parseInt(process.versions.v8, 10) < 12) collect();
-  else collect({ type: "major", flavor: "last-resort" });
-}
-
 /** Keeps an allocation at the end of this thread's arena. */
 const pinned: Buffer[] = [];
 
@@ -55,7 +46,8 @@ export function collectThisThread(): void {
   if (gc === undefined) setFlagsFromString("--expose-gc");
   gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
   pinEndOfArena();
-  collectAndRelease(gc);
+  // An ordinary collection keeps the emptied pages in a pool for each thread.
+  gc({ type: "major", flavor: "last-resort" });
   // Dead buffers are freed in the background; the next collection waits for that.
   gc({ type: "minor" });
 }

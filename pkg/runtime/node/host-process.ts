@@ -42,7 +42,7 @@ export function beforeProcessExit(stop: Stop): void {
   process.on("exit", onExit);
   // Some frameworks remove all listeners of the process when they shut down.
   const { removeAllListeners } = process;
-  process.removeAllListeners = (...args) => {
+  process.removeAllListeners = (...args: [event?: string | symbol]) => {
     removeAllListeners.apply(process, args);
     return process.listeners("exit").includes(onExit) ? process : process.on("exit", onExit);
   };

@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { connect, type LookupFunction } from "node:net";
 import { generate } from "selfsigned";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { deferred } from "../../base/index.js";
 import type { Listener, Stream, TlsOptions } from "../network.js";
 import { nodeNetwork } from "./network.js";
 import { alternativeNames } from "./peer-names.js";
@@ -19,8 +18,8 @@ afterEach(async () => {
 });
 
 async function listen(tls?: TlsOptions, handshakeTimeoutMs = 5000) {
-  const accepted = deferred<Stream>();
-  const refused = deferred<string>();
+  const accepted = Promise.withResolvers<Stream>();
+  const refused = Promise.withResolvers<string>();
   const listener = await network.listen(
     local,
     { tls, handshakeTimeoutMs, onRefused: (reason) => refused.resolve(reason) },
@@ -42,7 +41,7 @@ async function open(listener: Listener, tls?: TlsOptions): Promise<Stream> {
 /** Starts the stream; resolves with all bytes and the error once it has closed. */
 function collect(stream: Stream) {
   const chunks: Uint8Array[] = [];
-  const closed = deferred<{ text: string; error: Error | undefined }>();
+  const closed = Promise.withResolvers<{ text: string; error: Error | undefined }>();
   stream.start({
     onData: (bytes) => chunks.push(bytes),
     onDrain: () => {},
@@ -61,7 +60,7 @@ describe("nodeNetwork", () => {
     const atServer = collect(server);
     const atClient = collect(client);
     server.write(Buffer.from("bye"));
-    const echoed = deferred();
+    const echoed = Promise.withResolvers<void>();
     const poll = () => (server.pendingBytes === 0 ? echoed.resolve() : setImmediate(poll));
     poll();
     await echoed.promise;
@@ -86,7 +85,7 @@ describe("nodeNetwork", () => {
   test("with a slow reader write returns false, pendingBytes grows and onDrain follows (FC-136)", async () => {
     const { listener, accepted } = await listen();
     const client = await open(listener);
-    const drained = deferred();
+    const drained = Promise.withResolvers<void>();
     client.start({ onData: () => {}, onDrain: () => drained.resolve(), onClose: () => {} });
     const server = await accepted;
     const chunk = new Uint8Array(1024 * 1024);

@@ -1,7 +1,6 @@
 /** Threads that sync files while libuv's pool is congested. Each costs 8 MiB, so none starts earlier. */
 
 import { Worker } from "node:worker_threads";
-import { type Deferred, deferred } from "../../base/deferred.js";
 
 const { setTimeout } = globalThis;
 
@@ -26,7 +25,7 @@ export type SyncCall = "fsync" | "fdatasync";
 
 interface Job {
   readonly request: readonly [SyncCall, number];
-  readonly result: Deferred<boolean>;
+  readonly result: PromiseWithResolvers<boolean>;
 }
 
 const threads = new Set<SyncThread>();
@@ -34,7 +33,7 @@ const queue: Job[] = [];
 
 /** @returns false if no thread could run the call */
 export function syncInThread(call: SyncCall, fd: number): Promise<boolean> {
-  const result = deferred<boolean>();
+  const result = Promise.withResolvers<boolean>();
   queue.push({ request: [call, fd], result });
   dispatch();
   return result.promise;

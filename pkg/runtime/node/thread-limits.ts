@@ -20,7 +20,7 @@ export const WIDE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGeneration
  */
 export const MERGE_THREAD_LIMITS: Readonly<ResourceLimits> = { maxYoungGenerationSizeMb: 48 };
 
-/** The part of the young generation that counts toward the heap limit: its size in Node.js 20. */
+/** The part of the young generation that counts toward the heap limit. */
 const YOUNG_GENERATION_MIB_MAX = 48;
 
 const OLD_GENERATION_KEY = "nornic-replication:old-generation";
@@ -38,7 +38,7 @@ setEnvironmentData(OLD_GENERATION_KEY, OLD_GENERATION_MIB);
 
 /**
  * The heap limit of the calling thread. V8's own figure includes the young generation, which cannot
- * hold live data for long, and in Node.js 24 has 192 MiB however small the old generation is.
+ * hold live data for long, and may have 192 MiB however small the old generation is.
  */
 export function heapLimitBytes(): number {
   const usableBytes = (OLD_GENERATION_MIB + YOUNG_GENERATION_MIB_MAX) * 1024 * 1024;

@@ -19,16 +19,6 @@ export function threadProgram(name: string, moduleUrl: string | undefined): URL 
   );
 }
 
-/**
- * Node.js 20 reads ES modules with `fs.promises.readFile`, in libuv's pool. Writes can wait for a
- * thread that starts on demand, so its modules must not queue behind the application's work.
- */
-const READ_MODULES_DIRECTLY = `
-  const { promises, readFileSync } = process.getBuiltinModule("fs");
-  const { readFile } = promises;
-  promises.readFile = async (file, options) =>
-    file instanceof URL && !options ? readFileSync(file) : readFile(file, options);`;
-
 const OWN_THREAD = "isNornicThread";
 
 /** True in a thread from `startThread`, once the preloads that it inherits have run. */
@@ -41,7 +31,7 @@ export function isOwnThread(): boolean {
  * Node.js refuses a file as the entry point under `--input-type`, so a `data:` module imports it.
  */
 export function startThread(program: URL, options: WorkerOptions): Worker {
-  const source = `globalThis.${OWN_THREAD} = true; ${READ_MODULES_DIRECTLY} await import(${JSON.stringify(program.href)});`;
+  const source = `globalThis.${OWN_THREAD} = true; await import(${JSON.stringify(program.href)});`;
   return new Worker(
     new URL(`data:text/javascript,${encodeURIComponent(source)}`),
     withinPlan(options),

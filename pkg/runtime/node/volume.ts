@@ -1,58 +1,15 @@
-import { execFileSync } from "node:child_process";
-import { readFileSync, realpathSync, type StatsFs, statfsSync } from "node:fs";
-
-/**
- * File systems whose `statfs` block counts are in units of the `bsize` field: ext2 to ext4, xfs,
- * btrfs, tmpfs and overlay.
- */
-const COUNT_IN_BSIZE: ReadonlySet<number> = new Set([
-  0xef53, 0x58465342, 0x9123683e, 0x01021994, 0x794c7630,
-]);
-const STAT_MS_MAX = 2_000;
-
-/** Cached block size by path. */
-const units = new Map<string, number>();
+import { readFileSync, realpathSync, statfsSync } from "node:fs";
 
 /** Bytes that an unprivileged process may still write to the volume that holds `path`. */
 export function freeBytes(path: string): number {
   const stats = statfsSync(path);
-  return stats.bavail * unitOf(path, stats);
+  return stats.bavail * stats.frsize;
 }
 
 /** Total size in bytes of the volume that holds `path`. */
 export function volumeBytes(path: string): number {
   const stats = statfsSync(path);
-  return stats.blocks * unitOf(path, stats);
-}
-
-/**
- * Returns the size in bytes of the blocks that `statfs` counts. That is `frsize`, which Node 20
- * does not expose. On network and FUSE volumes `bsize` may differ: it is the preferred I/O size.
- */
-function unitOf(path: string, stats: StatsFs & { readonly frsize?: number }): number {
-  if (stats.frsize !== undefined) return stats.frsize;
-  // On other systems `bsize` is the unit, and GNU `stat` may be unavailable.
-  if (process.platform !== "linux" || COUNT_IN_BSIZE.has(stats.type)) return stats.bsize;
-  let unit = units.get(path);
-  if (unit === undefined) {
-    unit = blockSizeFromStat(path) ?? stats.bsize;
-    units.set(path, unit);
-  }
-  return unit;
-}
-
-function blockSizeFromStat(path: string): number | undefined {
-  try {
-    const text = execFileSync("stat", ["-f", "-c", "%S", path], {
-      encoding: "utf8",
-      timeout: STAT_MS_MAX,
-      stdio: ["ignore", "pipe", "ignore"],
-    });
-    const unit = Number(text);
-    return Number.isSafeInteger(unit) && unit > 0 ? unit : undefined;
-  } catch {
-    return undefined;
-  }
+  return stats.blocks * stats.frsize;
 }
 
 /**

@@ -239,7 +239,7 @@ export class Adoption {
     const chunks = Math.ceil(statSync(file).size / buffer.length);
     const handle = await open(file);
     try {
-      for (let next: number | null = 0; next !== null && next < chunks; ) {
+      for (let next: number | null = 0; next !== null && next < chunks;) {
         const { bytesRead } = await handle.read(buffer, 0, buffer.length, next * buffer.length);
         const data = sender.encode(["chunk", checksum, next], buffer.subarray(0, bytesRead));
         next = (await sender.send<number | null>(data)).result;

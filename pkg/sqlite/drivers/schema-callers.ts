@@ -23,7 +23,7 @@ export function findCallers(
   });
   const read = new Map<string, string>();
   const write = new Map<string, string>();
-  for (let size = -1; size < read.size + write.size; ) {
+  for (let size = -1; size < read.size + write.size;) {
     size = read.size + write.size;
     for (const { type, owner, tokens, own } of objects) {
       // A read evaluates only views and generated columns.

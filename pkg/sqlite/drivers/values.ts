@@ -2,14 +2,7 @@
 
 import type { ConnectionResult } from "../api/connection.js";
 import type { Parameters } from "../sql/parameters.js";
-import {
-  copyBlob,
-  isPlainObject,
-  type Row,
-  type SqlParam,
-  type SqlValue,
-  wellFormed,
-} from "../values.js";
+import { copyBlob, isPlainObject, type Row, type SqlParam, type SqlValue } from "../values.js";
 
 /** Copies the bytes, which the application may change before they are used. */
 export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {
@@ -18,10 +11,10 @@ export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): 
 
 /** Replaces lone surrogates as a write does, so that a query finds what was stored. */
 export function wellFormedArgument(argument: unknown): unknown {
-  if (typeof argument === "string") return wellFormed(argument);
+  if (typeof argument === "string") return argument.toWellFormed();
   if (typeof argument !== "object") return argument;
   const replace = (value: unknown): unknown =>
-    typeof value === "string" ? wellFormed(value) : value;
+    typeof value === "string" ? value.toWellFormed() : value;
   if (Array.isArray(argument)) return argument.map(replace);
   if (
     !isPlainObject(argument) ||

@@ -1,11 +1,4 @@
-import {
-  type Deferred,
-  deferred,
-  type JsonValue,
-  type NodeId,
-  toLogIndex,
-} from "../../base/index.js";
-import { STABLE_SHAPE } from "../../base/stable-shape.js";
+import { type JsonValue, type NodeId, toLogIndex } from "../../base/index.js";
 import type { WriteResult } from "../../replication/mode/tickets.js";
 import type {
   GatedWrite,
@@ -48,10 +41,10 @@ export class ExecutionGate implements WriteGate {
   readonly #state = initialState();
   /** An effect can cause an input, which waits here until the effects of that step have run. */
   readonly #inputs: GateInput[] = [];
-  readonly #responses = new Map<number, Deferred<JsonValue>>();
+  readonly #responses = new Map<number, PromiseWithResolvers<JsonValue>>();
   readonly #handovers = new Map<number, () => Promise<void>>();
   readonly #timers = new Map<TimerName, Cancel>();
-  readonly #stopped = deferred();
+  readonly #stopped = Promise.withResolvers<void>();
   #statements: StatementCounter | undefined;
   #lastTicket = 0;
   #appendToLog: (writes: readonly GatedWrite[]) => void = () => {};
@@ -93,7 +86,7 @@ export class ExecutionGate implements WriteGate {
   }
 
   async handle(given: JsonValue, isRemote: boolean, from?: NodeId): Promise<JsonValue> {
-    const response = deferred<JsonValue>();
+    const response = Promise.withResolvers<JsonValue>();
     const request = Object(given) as GateRequest;
     this.#lastTicket += 1;
     this.#responses.set(this.#lastTicket, response);
@@ -251,7 +244,6 @@ export class ExecutionGate implements WriteGate {
 
   #append({ flight, payloads, needsTimestamps }: EffectOf<"append">): void {
     const writes = payloads.map((payload, at) => ({
-      ...STABLE_SHAPE,
       ...flight.members[at]?.write,
       payload,
       onResult: (result: WriteResult) => this.#input({ kind: "result", flight, at, result }),

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, invariant } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import { problemIf } from "../../replication/catalogue.js";
 import { startCountdown } from "../../replication/client/countdown.js";
 import { FloorGate } from "../../replication/client/floor-gate.js";
@@ -85,7 +85,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   readonly #connectionDeps: ConnectionDeps;
   readonly #watchers: Watchers;
   readonly #outerWrites: OuterWrites;
-  readonly #ready = deferred();
+  readonly #ready = Promise.withResolvers<void>();
   /** Calls that wait for the setup, in call order. Undefined once it has succeeded. */
   #waiting: Set<() => void> | undefined = new Set();
   #setupError: Error | undefined;
@@ -131,8 +131,8 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
   /** Returns early if a replayed function needs the rest of the program; see `AwaitProgram`. */
   async start(): Promise<void> {
     const { machine, timers, logger } = this.#deps;
-    const isNeeded = deferred();
-    let initialized: Deferred<void> | undefined = deferred();
+    const isNeeded = Promise.withResolvers<void>();
+    let initialized: PromiseWithResolvers<void> | undefined = Promise.withResolvers<void>();
     machine.bind(this.#deps, () => {
       isNeeded.resolve();
       return initialized?.promise;
@@ -158,7 +158,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     const prepared = this.replicator.start().then(() => this.#setup.prepare());
     void this.#runSetup(prepared);
     await Promise.race([prepared, this.#ready.promise]);
-    const leaderless = deferred();
+    const leaderless = Promise.withResolvers<void>();
     const check = (): void => {
       if (this.replicator.leaderId() === null || this.#setup.lacksPeers) leaderless.resolve();
       else cancel = this.#deps.timers.after(SQLITE_LIMITS.openWaitMs, check);

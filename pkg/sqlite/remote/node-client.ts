@@ -113,7 +113,7 @@ export class NodeClient {
     });
     this.#isBlocked = true;
     try {
-      for (let missed = 0; response === undefined; ) {
+      for (let missed = 0; response === undefined;) {
         const message = receive<FromNodeThread>(this.#channel, PING_MS);
         missed = message === undefined ? missed + 1 : 0;
         if (message !== undefined) this.#onMessage(message);

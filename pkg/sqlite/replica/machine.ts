@@ -1,6 +1,6 @@
 import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { type Deferred, deferred, NO_POSITION, type Position } from "../../base/index.js";
+import { NO_POSITION, type Position } from "../../base/index.js";
 import { LOAD_INSTALLED_ACTION } from "../../replication/driver/compactor.js";
 import { STATE_MODIFIED_ACTION } from "../../replication/mode/log-archive.js";
 import {
@@ -101,7 +101,7 @@ export class SqliteMachine implements StateMachine {
   /** The position in a file that was just opened may not be synced, so this starts below it. */
   #synced = NO_POSITION;
   #syncing: Promise<Position> | undefined;
-  #replacing: Deferred<void> | undefined;
+  #replacing: PromiseWithResolvers<void> | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(
@@ -255,7 +255,7 @@ export class SqliteMachine implements StateMachine {
    */
   durablePosition(): Promise<Position> {
     void this.#walSpace.check();
-    const durable = deferred<Position>();
+    const durable = Promise.withResolvers<Position>();
     const cancel = systemTimers.after(BUSY_WRITER_MS, () => durable.resolve(this.#synced));
     this.#syncing ??= this.flush().finally(() => {
       this.#syncing = undefined;
@@ -383,7 +383,7 @@ export class SqliteMachine implements StateMachine {
   }
 
   async #suspend(): Promise<void> {
-    this.#replacing = deferred();
+    this.#replacing = Promise.withResolvers<void>();
     this.#closeReader();
     await Promise.all([
       this.content.interrupt(),

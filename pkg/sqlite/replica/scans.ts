@@ -1,4 +1,4 @@
-import { deferred, type Position } from "../../base/index.js";
+import type { Position } from "../../base/index.js";
 import { fileCheck } from "../../replication/ports/content.js";
 import type {
   ComparableContent,
@@ -125,7 +125,7 @@ export class Scans implements ComparableContent {
     this.#checking ??= this.check().finally(() => {
       this.#checking = undefined;
     });
-    const timeout = deferred();
+    const timeout = Promise.withResolvers<void>();
     const cancel = systemTimers.after(CHECK_WAIT_MS, () => timeout.resolve());
     await Promise.race([this.#checking, timeout.promise]).finally(cancel);
   }

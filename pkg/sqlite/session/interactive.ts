@@ -1,4 +1,3 @@
-import { deferred } from "../../base/index.js";
 import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
 import { OptionChecker } from "../../replication/options/checker.js";
 import { oneOf } from "../../replication/options/rules.js";
@@ -68,7 +67,7 @@ class TransactionScope implements Enclosing {
   holdsLock: boolean;
   readonly #connection: TransactionConnection;
   readonly #mode: TransactionMode;
-  readonly #closed = deferred();
+  readonly #closed = Promise.withResolvers<void>();
   #statements = 0;
   #running = 0;
   #lastCall: Promise<unknown> = Promise.resolve();

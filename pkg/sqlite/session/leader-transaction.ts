@@ -1,4 +1,4 @@
-import { type Deferred, deferred, invariant } from "../../base/index.js";
+import { invariant } from "../../base/index.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { notLeaderOf } from "../../replication/mode/term-fence.js";
 import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
@@ -86,7 +86,7 @@ export class LeaderTransaction {
   #isCancelled = false;
   #cancelKeepalive: Cancel | undefined;
   /** The wait for the lock, or for a local statement, which ends when the lock does. */
-  #running: Deferred<unknown> | undefined;
+  #running: PromiseWithResolvers<unknown> | undefined;
   /** When the leader last confirmed the wait for the lock. */
   #confirmedMs = 0;
 
@@ -213,7 +213,7 @@ export class LeaderTransaction {
     // WG-5: the wait can exceed `waitMs`. Without a timeout, it lasts while the leader responds.
     const limitMs = Math.max(timeoutMs || SQLITE_LIMITS.statementMsMax, waitMs + RESPONSE_MS);
     this.#confirmedMs = clock.monotonicMs();
-    this.#running = deferred();
+    this.#running = Promise.withResolvers();
     const response = await this.#request<BeginResponse | Grant>(
       isLocal ? { ...request, isLocal, ...(this.#yieldable && { isYieldable: true }) } : request,
       limitMs,
@@ -268,7 +268,7 @@ export class LeaderTransaction {
     if (this.#hasOtherLeader()) this.#lose();
     if (this.#place.name === "lost") return lostResponse();
     if (directResponse !== undefined) return directResponse;
-    const running = deferred<unknown>();
+    const running = Promise.withResolvers<unknown>();
     this.#running = running;
     this.#deps.localWriter.calls
       .call("localStatement", [request])
@@ -401,7 +401,7 @@ export class LeaderTransaction {
     request: GateRequest,
     timeoutMs: number,
     { signal } = this.#options,
-    response = deferred<unknown>(),
+    response = Promise.withResolvers<unknown>(),
   ): Promise<T> {
     const { replicator } = this.#deps;
     const unsubscribe = replicator.onEvent((event) => {

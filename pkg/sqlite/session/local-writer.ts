@@ -1,4 +1,4 @@
-import { deferred, type Position } from "../../base/index.js";
+import type { Position } from "../../base/index.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import type { RuntimeDeps } from "../../runtime/index.js";
 import type { Remote } from "../../threads/thread-calls.js";
@@ -47,7 +47,7 @@ export class LocalWriter {
     if (this.statements.running !== undefined) return undefined;
     if (!this.#deps.isTrusted()) return undefined;
     if (isBehind && clock.monotonicMs() < this.#lagsUntilMs) return undefined;
-    const result = deferred<number | undefined>();
+    const result = Promise.withResolvers<number | undefined>();
     let isLate = false;
     // A node that is not behind waits only for its writer, which may be in a sync.
     const cancel = timers.after(isBehind ? catchUpMs : laggingMs, () => {

@@ -28,19 +28,12 @@ export interface Enclosing {
 export class OuterWrites {
   readonly #timers: Timers;
   readonly #context = new AsyncLocalStorage<Enclosing>();
-  #open = 0;
 
   constructor(timers: Timers) {
     this.#timers = timers;
   }
 
   run<T>(transaction: Enclosing, callback: () => T | PromiseLike<T>): Promise<T> {
-    this.#open += 1;
-    void transaction.ended.then(() => {
-      this.#open -= 1;
-      // Before Node.js 24, an enabled context slows every promise of the process.
-      if (this.#open === 0) this.#context.disable();
-    });
     return awaitTransactionCallback(() => this.#context.run(transaction, callback));
   }
 

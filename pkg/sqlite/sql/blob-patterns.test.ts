@@ -5,7 +5,13 @@ import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../../test/support/sqlite/blob-
 import { matchBlobsAsText, tablesOfPatterns, withoutConversions } from "./blob-patterns.js";
 
 function rewriterOn(db: Database.Database) {
-  const columnsOf = (table: string) => db.pragma(`table_xinfo(${table})`);
+  const columnsOf = (table: string) => {
+    try {
+      return db.prepare(`SELECT * FROM ${table}`).columns();
+    } catch {
+      return [];
+    }
+  };
   return (sql: string) => matchBlobsAsText(sql, tablesOfPatterns(sql)?.flatMap(columnsOf) ?? []);
 }
 

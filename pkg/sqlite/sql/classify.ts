@@ -5,7 +5,6 @@
 
 import { invalid, notReplicable } from "../errors.js";
 import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { wellFormed } from "../values.js";
 import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
 import { ignoredPragma, temporaryPragma, unavailableSetting } from "./ignored-pragmas.js";
 import {
@@ -106,7 +105,7 @@ function lookUp(sql: string): StatementInfo {
   if (latest !== undefined && latest.sql === sql) return latest.info;
   const [tokens, second] = statementsOf(sql);
   if (tokens === undefined) throw invalid("the SQL contains no statement");
-  const info = describe(wellFormed(sql), tokens);
+  const info = describe(sql.toWellFormed(), tokens);
   if (second !== undefined) throw invalid("the SQL contains more than one statement: use batch()");
   latest = { sql, info };
   return cache.add(sql, info);

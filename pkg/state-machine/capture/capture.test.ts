@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ApplicationState } from "../application-state.js";
 import { compare } from "./compare.js";
@@ -58,7 +58,7 @@ const JSON_SNAPSHOT = {
 const via = <T>(restore: (state: T) => object) => ({ snapshot: (state: T) => state, restore });
 
 describe("the snapshot of an application's state", () => {
-  it("SM-3 the object table and the copy both equal V8's own round trip", () => {
+  it("SM-3 the object table and the copy both equal V8's own round trip", async () => {
     const property = fc.property(graphs, (graph) => {
       const expected = deserialize(serialize(graph));
       for (const actual of [
@@ -69,7 +69,7 @@ describe("the snapshot of an application's state", () => {
         expect(differenceOf(actual, expected)).toBeUndefined();
       }
     });
-    fc.assert(property, { seed: 1, numRuns: 200 });
+    await fc.assert(property, { seed: 1, numRuns: 200 });
   });
 
   const job = { id: 1 };

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type LogIndex, toLogIndex } from "../../base/index.js";
+import { type LogIndex, toLogIndex } from "../../base/index.js";
 import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
 import type { Entry } from "../../replication/ports/index.js";
 import type { AnyDefinition, ApplicationState } from "../application-state.js";
@@ -16,7 +16,7 @@ interface RebuildDeps {
 /** Builds the state before a command that threw, from the newest snapshot and the log. */
 export class Rebuild<State extends object> {
   /** Resolved when the rebuild has ended, whether or not it succeeded. */
-  readonly ended: Deferred = deferred();
+  readonly ended: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   /** The size of what has been read. */
   bytes = 0;
   readonly #definition: AnyDefinition<State>;

@@ -25,7 +25,7 @@ interface WalStatus {
 /** Bytes beyond the end of the file are zero. */
 export function readAt(descriptor: number, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(length);
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const count = readSync(descriptor, bytes, done, length - done, offset + done);
     if (count === 0) break;
     done += count;
@@ -101,7 +101,7 @@ export class PageImage<Connection extends SqliteConnection> {
     }
     const readPage = (page: number): Buffer =>
       this.read((page - 1) * this.#pageBytes, this.#pageBytes);
-    for (let next = readPage(1).readUInt32BE(FREELIST_OFFSET); next !== 0; ) {
+    for (let next = readPage(1).readUInt32BE(FREELIST_OFFSET); next !== 0;) {
       const trunk = readPage(next);
       for (let leaf = 0; leaf < trunk.readUInt32BE(4); leaf += 1) {
         const page = trunk.readUInt32BE(8 + 4 * leaf);

@@ -14,7 +14,7 @@ export function* inSlices<T>(
   around: (slice: () => void) => void = (slice) => slice(),
 ): Slices {
   const rest = items[Symbol.iterator]();
-  for (let next = rest.next(); !next.done; ) {
+  for (let next = rest.next(); !next.done;) {
     let steps = 0;
     around(() => {
       for (; !next.done && steps < SLICE_STEPS; steps += 1, next = rest.next()) step(next.value);

@@ -82,8 +82,7 @@ export interface EngineState {
 }
 
 export type Outcome =
-  | { readonly ok: true; readonly value: JsonValue }
-  | ({ readonly ok: false } & Refusal);
+  { readonly ok: true; readonly value: JsonValue } | ({ readonly ok: false } & Refusal);
 
 /** The cached outcome of a request, and the log index of its command. */
 export type CachedRequest = Outcome & {

@@ -69,7 +69,7 @@ function check(source: GraphSource, entity: EntityKind, random: SeededRandom, me
   if (random.chance(1, 3))
     for (const { id } of records) found.push([id, column.score(table.find(id)!, query)]);
   else {
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const { keys, scores, next } = column.scan(name, from, query);
       for (const [at, key] of keys.entries()) found.push([table.id(key), scores[at]!]);
       from = next;
@@ -133,7 +133,7 @@ const nodes = (count: number, dimensions: number, random: SeededRandom): Operati
 
 function scanAll({ keyed }: GraphSource, dimensions: number): void {
   const query = new VectorQuery(toVector(new Array(dimensions).fill(1))!, "cosine");
-  for (let from: number | undefined = 0; from !== undefined; )
+  for (let from: number | undefined = 0; from !== undefined;)
     from = keyed.vectors("node", "v").scan("A", from, query).next;
 }
 

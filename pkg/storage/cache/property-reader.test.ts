@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { canonicalText } from "../canonical.js";
 import { PropertyReader } from "./property-reader.js";
@@ -18,9 +18,9 @@ const { object } = fc.letrec((tie) => ({
   object: fc.dictionary(text, tie("value"), { maxKeys: 5 }),
 }));
 
-it("a property that is read from the text equals that of the parsed object", () => {
+it("a property that is read from the text equals that of the parsed object", async () => {
   let answered = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(object, text, (value, other) => {
       const json = canonicalText(value as never);
       const parsed = JSON.parse(json);

@@ -94,7 +94,7 @@ function byKey({ keyed }: GraphSource) {
   const [nodeColumn, edgeColumn] = [keyed.nodes.column("p"), keyed.edges.column("p")];
   const scan = (label: string | undefined) => {
     const keys: number[] = [];
-    for (let after: number | undefined = 0; after !== undefined; ) {
+    for (let after: number | undefined = 0; after !== undefined;) {
       const page = keyed.scanNodes(label, after, 3);
       keys.push(...page.keys);
       after = page.after;

@@ -111,7 +111,7 @@ export class ColumnarBatch {
 
   /** Changes nothing. @returns the effects; undefined if the batch may be refused */
   *check(): Slices<LazyEffects | undefined> {
-    for (let at: number | undefined = 0; at < this.#values.length; ) {
+    for (let at: number | undefined = 0; at < this.#values.length;) {
       at = this.#checkSlice(at);
       if (at === undefined || this.#collides()) return undefined;
       yield;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { openStateLog } from "../../../test/compat/formats/state-log.js";
 import { Entries } from "../../../test/contract/entries.js";

@@ -75,7 +75,7 @@ export function* scanCovered(
   { entity, label }: SchemaDefinition,
   view: GraphView,
 ): Iterable<EntityRecord> {
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page: readonly EntityRecord[] =
       entity === undefined
         ? view.nodesWithLabel(label, after, PAGE)

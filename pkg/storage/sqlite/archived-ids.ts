@@ -27,7 +27,7 @@ export function* storedChunks(connection: Connection): Iterable<Uint8Array> {
       "SELECT key, CAST(value AS BLOB) FROM meta WHERE key > ? AND key < 'ids;' ORDER BY key LIMIT 256",
     )
     .raw();
-  for (let after: string | undefined = "ids:"; after !== undefined; ) {
+  for (let after: string | undefined = "ids:"; after !== undefined;) {
     const rows = slice.all(after) as [string, Buffer | null][];
     for (const [, chunk] of rows) {
       if (chunk === null || !(isValidChunk(chunk) || correctBitFlip(chunk, isValidChunk)))

@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { Entries } from "../../../test/contract/entries.js";
 import { VirtualTime } from "../../../test/support/index.js";
-import { deferred } from "../../base/index.js";
 import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
 import { nextTick, systemTimers } from "../../runtime/node/time.js";
 import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
@@ -203,7 +202,7 @@ describe("a writer that shares its thread", () => {
   it("ST-78 a restore runs in the worker, and the writer stays there until it ends", async () => {
     await time.run(apply(entries(1)), LIMIT);
     const snapshot = await storage.snapshot();
-    const ending = deferred();
+    const ending = Promise.withResolvers<void>();
     const slow = async function* () {
       yield* snapshot.chunks();
       await ending.promise;

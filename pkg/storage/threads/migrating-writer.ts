@@ -1,4 +1,4 @@
-import { type Awaitable, type Deferred, deferred, type Position } from "../../base/index.js";
+import type { Awaitable, Position } from "../../base/index.js";
 import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
 import {
   type ApplyResult,
@@ -67,7 +67,7 @@ export class MigratingWriter implements StorageWriter {
   #busy: Promise<void> | undefined;
   /** Calls in flight. The writer does not migrate until they finish. */
   #callsInFlight = 0;
-  #idle: Deferred<void> | undefined;
+  #idle: PromiseWithResolvers<void> | undefined;
   /**
    * Number of long calls (repairs, restores, large batches) in flight. Migration back to the shared
    * thread does not start during one: it would wait for that call and block all others meanwhile.
@@ -244,7 +244,7 @@ export class MigratingWriter implements StorageWriter {
 
   async #whenIdle(): Promise<void> {
     if (this.#callsInFlight === 0) return;
-    this.#idle = deferred();
+    this.#idle = Promise.withResolvers<void>();
     await this.#idle.promise;
     this.#idle = undefined;
   }

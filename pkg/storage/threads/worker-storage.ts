@@ -3,8 +3,6 @@ import { hasField } from "../../base/has-field.js";
 import {
   type Awaitable,
   closeAllInOrder,
-  type Deferred,
-  deferred,
   type LogIndex,
   NO_POSITION,
   type Position,
@@ -116,7 +114,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
   #nextCommit: Promise<Position> | undefined;
   #lastCommit: Promise<unknown> = Promise.resolve();
   /** Blocks reads while a restore replaces the file. */
-  #suspension: Deferred<void> | undefined;
+  #suspension: PromiseWithResolvers<void> | undefined;
   #failure: Error | undefined;
   /** The first uncaught error of any thread. */
   #threadError: Error | undefined;
@@ -344,7 +342,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
 
   /** Closes every connection except the writer's, before a restore. */
   async #suspend(): Promise<void> {
-    this.#suspension ??= deferred();
+    this.#suspension ??= Promise.withResolvers<void>();
     this.#readConnection?.close();
     this.#readConnection = undefined;
     this.#reader = undefined;
@@ -399,7 +397,7 @@ export class WorkerStorage extends PointReads implements SqliteStorage, WriterPo
       this.#options.logger.log(line.level, line.event, line.message, line.fields);
       if (this.#cancelTimeout !== undefined) this.#startTimeout();
     });
-    worker.on("error", (error) => {
+    worker.on("error", (error: Error) => {
       this.#threadError ??= error;
       this.#onDeath(`${program} thread: ${error.message}`);
     });

@@ -48,7 +48,7 @@ export class WorkerWriter implements StorageWriter {
     this.#worker.on("message", (line: WorkerLogLine) => {
       if (hasField(line, "event")) logger.log(line.level, line.event, line.message, line.fields);
     });
-    this.#worker.on("error", (error) => this.#onDeath(error.message));
+    this.#worker.on("error", (error: Error) => this.#onDeath(error.message));
     this.#worker.on("exit", (code) => this.#onDeath(`exited with code ${code}`));
     this.#control.call("connect", [machine.port1], [machine.port1]).catch(() => {});
     this.machine = connectStateMachine(machine.port2, APPLY_AHEAD_MAX);

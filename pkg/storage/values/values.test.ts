@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { anyFloat, anyInteger, anyStorable } from "../../../test/support/values.js";
 import type { JsonValue } from "../../base/index.js";
@@ -40,8 +40,8 @@ function hasUnequal(value: Value): boolean {
 }
 
 describe("every value", () => {
-  it("VL-6 round-trips through the stored form and its JSON string", () => {
-    fc.assert(
+  it("VL-6 round-trips through the stored form and its JSON string", async () => {
+    await fc.assert(
       fc.property(anyStorable, (value) => {
         const stored = toStored(value);
         expect(fromStored(stored)).toEqual(value);
@@ -51,8 +51,8 @@ describe("every value", () => {
     );
   });
 
-  it("VL-7 has an order-preserving sort key and a grouping key", () => {
-    fc.assert(
+  it("VL-7 has an order-preserving sort key and a grouping key", async () => {
+    await fc.assert(
       fc.property(anyPair, ([a, b]) => {
         const sign = Math.sign(order(a, b));
         expect(Math.sign(Buffer.compare(sortKey(a), sortKey(b)))).toBe(sign);
@@ -66,8 +66,8 @@ describe("every value", () => {
     );
   });
 
-  it("VL-8 shares its index key with all equal values", () => {
-    fc.assert(
+  it("VL-8 shares its index key with all equal values", async () => {
+    await fc.assert(
       fc.property(anyNumber, anyNumber, (a, b) => {
         const text = (value: Value) => canonicalText(normalizeNumbers(toStored([value])));
         for (const other of [b, Number(toPlain(a)) as Value])
@@ -78,8 +78,8 @@ describe("every value", () => {
 });
 
 describe("JSON", () => {
-  it("keeps every type with tags", () => {
-    fc.assert(
+  it("keeps every type with tags", async () => {
+    await fc.assert(
       fc.property(anyStorable, (value) => {
         const sent = JSON.parse(JSON.stringify(toJson(value, "exact"))) as JsonValue;
         expect(fromJson(sent, "exact")).toEqual(value);
@@ -87,8 +87,8 @@ describe("JSON", () => {
     );
   });
 
-  it("a value that is written back in readable form keeps its type", () => {
-    fc.assert(
+  it("a value that is written back in readable form keeps its type", async () => {
+    await fc.assert(
       fc.property(anyStorable, (value) => {
         const written = toStored(fromJson(toJson(value, "readable"), "readable"));
         const before = { value: toStored(value) };

@@ -1,10 +1,5 @@
 export type CodecErrorCode =
-  | "MALFORMED"
-  | "TOO_DEEP"
-  | "FORBIDDEN_KEY"
-  | "UNSAFE_INTEGER"
-  | "WRONG_SHAPE"
-  | "UNENCODABLE";
+  "MALFORMED" | "TOO_DEEP" | "FORBIDDEN_KEY" | "UNSAFE_INTEGER" | "WRONG_SHAPE" | "UNENCODABLE";
 
 /** A message that cannot be decoded or encoded; `field` names the offending field. */
 export class CodecError extends Error {

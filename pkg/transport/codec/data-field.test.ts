@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { PeerPayload } from "../../replication/ports/index.js";
 import { FRAME_HEADER_BYTES } from "../frame/frame-parser.js";
@@ -25,7 +25,7 @@ function refusal(text: string): string {
 const loosely = (body: Uint8Array) => Buffer.concat([Buffer.from(" "), body]);
 
 describe("binary data field", () => {
-  it("round-trips the data and the other fields through the fast and the slow path", () => {
+  it("round-trips the data and the other fields through the fast and the slow path", async () => {
     const fields = fc.dictionary(
       fc.string().filter((key) => key !== "data" && key !== "__proto__"),
       fc.oneof(
@@ -34,7 +34,7 @@ describe("binary data field", () => {
         fc.constantFrom(null, true, '"data":"', "\u2028\ud83d\ude00"),
       ),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fields, fc.uint8Array({ maxLength: 200 }), (rest, bytes) => {
         const body = bodyOf({ ...rest, data: bytes });
         for (const spelling of [body, loosely(body)]) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { VECTORS } from "../../../test/support/codec-vectors.js";
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.js";
@@ -145,8 +145,8 @@ describe("lenient parsing of codes 1-18", () => {
 });
 
 describe("nanoseconds", () => {
-  it("round-trips every 64-bit timestamp (FC-138)", () => {
-    fc.assert(
+  it("round-trips every 64-bit timestamp (FC-138)", async () => {
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (ns) => {
         const heartbeat = { NodeID: "a", Role: "primary", WALPosition: 1, Timestamp: String(ns) };
         const body = bodyOf({ type: MessageType.heartbeat, payload: heartbeat });
@@ -182,8 +182,8 @@ describe("canonical messages", () => {
   );
   const type = MessageType.appendEntriesResponse;
 
-  it("TR-9 round-trip unchanged", () => {
-    fc.assert(
+  it("TR-9 round-trip unchanged", async () => {
+    await fc.assert(
       fc.property(response, count, (payload, id) => {
         expect(decodeEnvelope(bodyOf({ type, id, payload }))).toEqual({ type, id, payload });
       }),
@@ -208,7 +208,7 @@ describe("canonical messages", () => {
     }
   });
 
-  it("with a corrupt byte, decode or fail the same on the fast and the slow path", () => {
+  it("with a corrupt byte, decode or fail the same on the fast and the slow path", async () => {
     const wrong = fc.constantFrom(...json('"\\{},:-.0e9 T'));
     const property = fc.property(response, fc.nat(), wrong, (payload, at, byte) => {
       const body = bodyOf({ type, payload });
@@ -216,14 +216,14 @@ describe("canonical messages", () => {
       // A leading space forces the slow path.
       expect(outcome(body)).toEqual(outcome(Buffer.concat([json(" "), body])));
     });
-    fc.assert(property, { numRuns: 2_000 });
+    await fc.assert(property, { numRuns: 2_000 });
   });
 });
 
 describe("commands as bytes", () => {
-  it("TR-9 passes an encoded command through unchanged, and re-encoding gives the same bytes", () => {
+  it("TR-9 passes an encoded command through unchanged, and re-encoding gives the same bytes", async () => {
     const sizes = fc.array(fc.record({ bytes: fc.uint8Array({ maxLength: 60 }), id: fc.string() }));
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, (list) => {
         const commands = list.map(({ bytes, id }) =>
           encodeCommand({ type: 8, data: bytes, timestamp: "2025-01-02T03:04:05Z", requestId: id }),
@@ -303,8 +303,8 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("round-trips arbitrary JSON", () => {
-    fc.assert(
+  it("round-trips arbitrary JSON", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 5 }), fc.nat(), (value, id) => {
         const text = JSON.stringify(value);
         fc.pre(!text.includes("__proto__") && !/\\ud[89a-f]|\d{16}|e\+|-0/.test(text));
@@ -315,7 +315,7 @@ describe("hostile payloads of any code", () => {
     );
   });
 
-  it("a frame with flipped bytes is rejected or decodes to a complete message (FC-140)", () => {
+  it("a frame with flipped bytes is rejected or decodes to a complete message (FC-140)", async () => {
     const entries = [1, 2, 3].map((index) => ({ index, term: 1, command: command(30) }));
     const bodies = [
       ...VECTORS.map(([, hex]) => Buffer.from(hex, "hex").subarray(4)),
@@ -328,7 +328,7 @@ describe("hostile payloads of any code", () => {
       minLength: 1,
       maxLength: 4,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...bodies), flips, (body, list) => {
         const bent = Buffer.from(body);
         for (const [at, mask] of list)

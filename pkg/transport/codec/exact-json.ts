@@ -2,13 +2,7 @@ import { CodecError } from "./codec-error.js";
 
 /** A losslessly parsed JSON value: integers that a double cannot hold are `bigint`. */
 export type ExactValue =
-  | null
-  | boolean
-  | number
-  | bigint
-  | string
-  | ExactValue[]
-  | { [key: string]: ExactValue };
+  null | boolean | number | bigint | string | ExactValue[] | { [key: string]: ExactValue };
 
 /** Deepest nesting accepted anywhere in a frame. */
 export const DEPTH_MAX = 64;
@@ -155,7 +149,7 @@ class ExactReader {
       }
       text += this.#bytes.toString("utf8", plainFrom, this.#at);
       this.#at += 1;
-      if (byte === 0x22) return text.replace(LONE_SURROGATE, "\ufffd");
+      if (byte === 0x22) return text.toWellFormed();
       text += this.#escape();
       plainFrom = this.#at;
     }
@@ -171,8 +165,6 @@ class ExactReader {
     return String.fromCharCode(Number.parseInt(hex, 16));
   }
 }
-
-const LONE_SURROGATE = /[\ud800-\udbff](?![\udc00-\udfff])|(?<![\ud800-\udbff])[\udc00-\udfff]/g;
 
 function isNumberByte(byte: number | undefined): boolean {
   if (byte === undefined) return false;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { FRAME_BYTES_MAX, FrameError, FrameParser, writeFrameHeader } from "./frame-parser.js";
 
@@ -22,9 +22,9 @@ function parse(stream: Uint8Array, cuts: readonly number[]): string[] {
 }
 
 describe("frame parser", () => {
-  it("emits the same frames for any chunk boundaries (FC-131)", () => {
+  it("emits the same frames for any chunk boundaries (FC-131)", async () => {
     const bodies = fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 }), { maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(bodies, fc.array(fc.nat(), { maxLength: 40 }), (list, cuts) => {
         const stream = Buffer.concat(list.map(frame));
         expect(parse(stream, cuts)).toEqual(list.map((b) => Buffer.from(b).toString("hex")));

@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from "../../base/index.js";
 import type { Cancel, Stream, Timers } from "../../runtime/index.js";
 
 /** Two nodes that start together dial each other at the same time, and need no second attempt. */
@@ -11,7 +10,7 @@ const HEDGE_DELAY_MS = 100;
 export class Dial {
   readonly #connect: () => Promise<Stream>;
   readonly #timers: Timers;
-  readonly #outcome: Deferred<Stream> = deferred();
+  readonly #outcome = Promise.withResolvers<Stream>();
   #attempts = 0;
   #hasEnded = false;
   #cancelHedge: Cancel | undefined;

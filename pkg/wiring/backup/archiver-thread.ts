@@ -56,7 +56,7 @@ export class ArchiverThread implements RunningArchiver {
       close: () => {},
     });
     this.#thread = { worker, control };
-    worker.on("error", (error) => this.#onCrash(error));
+    worker.on("error", (error: Error) => this.#onCrash(error));
   }
 
   #onCrash({ message }: Error): void {

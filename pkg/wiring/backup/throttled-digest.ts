@@ -1,4 +1,3 @@
-import { deferred } from "../../base/index.js";
 import type { Digest, StateMachine } from "../../replication/ports/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 
@@ -19,7 +18,7 @@ export function throttledDigest(
   return async () => {
     const startMs = clock.monotonicMs();
     if (startMs < dueMs) return undefined;
-    const timeout = deferred<undefined>();
+    const timeout = Promise.withResolvers<undefined>();
     const cancel = timers.after(WAIT_MS_MAX, () => {
       dueMs = Number.POSITIVE_INFINITY;
       timeout.resolve(undefined);

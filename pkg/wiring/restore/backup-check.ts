@@ -60,7 +60,7 @@ export async function checkBackup(deps: BackupCheckDeps): Promise<void> {
   }
   const deferAtMs = clock.monotonicMs() + FOUNDER_WAIT_MS;
   let content: BackupContent | undefined;
-  for (let logged = ""; ; ) {
+  for (let logged = ""; ;) {
     const role = await surveyRole(config, system);
     if (role.kind === "member" && (log.origin === undefined || role.hasWrites)) return;
     if (content?.kind !== "database") content = await examineBackup(config, system, log.origin);

@@ -38,7 +38,7 @@ export async function* decodeSegments(
   const invalid = (what: string) =>
     new StateMachineError("SNAPSHOT_INVALID", `the staged files lack ${what}`);
   const reader = new ByteReader(body, invalid);
-  for (let last = after; last < upTo; ) {
+  for (let last = after; last < upTo;) {
     const what = `entry ${last + 1}`;
     const lengths = await reader.take(8, what);
     const header = JSON.parse((await reader.take(lengths.readUInt32BE(0), what)).toString());

@@ -111,7 +111,7 @@ export function bytesIn(directory: string): number {
 }
 
 export async function activeOf(members: readonly Member[]): Promise<Member> {
-  for (const startMs = performance.now(); performance.now() - startMs < START_MS_MAX; ) {
+  for (const startMs = performance.now(); performance.now() - startMs < START_MS_MAX;) {
     for (const member of members) if (await member.commit(0)) return member;
     await sleep(20);
   }

@@ -47,7 +47,7 @@ const node = await library.openStateMachine(definition, { env: process.env, logg
 
 /** A rebuild must read a snapshot, as in production. Replaying `fill` would be much faster. */
 async function saveWhenLoaded(): Promise<void> {
-  for (let after: Position | undefined; ; ) {
+  for (let after: Position | undefined; ;) {
     try {
       for await (const event of node.watch({ after })) {
         after = event;

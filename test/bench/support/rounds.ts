@@ -36,7 +36,7 @@ export interface Load {
 
 async function warmUp(deployment: Deployment, isNative = false): Promise<void> {
   for (const { width, writes } of isNative ? WARM_UP.slice(0, 1) : WARM_UP) {
-    for (let done = 0; done < writes; )
+    for (let done = 0; done < writes;)
       done += (await deployment.measure(width)).opsPerSecond * SECONDS;
   }
 }

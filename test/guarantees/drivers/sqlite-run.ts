@@ -4,7 +4,6 @@ import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect } from "vitest";
-import { type Deferred, deferred } from "../../../pkg/base/deferred.js";
 import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
 import { ApplicationNode, applicationDriver } from "./application.js";
 import type { Unchecked } from "./driver.js";
@@ -15,7 +14,7 @@ const APPLICATION = path.join(ROOT, "test/harness/workloads/driver-application.c
 class LaunchedNode extends ApplicationNode {
   readonly #run: ChildProcessWithoutNullStreams;
   readonly #exited: Promise<unknown>;
-  readonly #pending: Deferred<Unchecked>[] = [];
+  readonly #pending: PromiseWithResolvers<Unchecked>[] = [];
   readonly #hasPipes: boolean;
 
   constructor(env: Unchecked, logger: Unchecked, hasPipes: boolean) {
@@ -41,7 +40,7 @@ class LaunchedNode extends ApplicationNode {
   }
 
   async all(sql: string, ...values: unknown[]): Promise<Unchecked[]> {
-    const response = deferred<Unchecked>();
+    const response = Promise.withResolvers<Unchecked>();
     this.#pending.push(response);
     this.#run.stdin.write(`${JSON.stringify({ sql, values })}\n`);
     const { rows, error, pipes } = await response.promise;

@@ -13,13 +13,7 @@ import { buffer } from "node:stream/consumers";
  * - `shorten`: sends half of the body as a complete response.
  */
 export type HttpFault =
-  | "throttle"
-  | "reset"
-  | "lose response"
-  | "hang"
-  | "error with 200"
-  | "truncate"
-  | "shorten";
+  "throttle" | "reset" | "lose response" | "hang" | "error with 200" | "truncate" | "shorten";
 
 const errorOf = (code: string) => `<?xml version="1.0"?>\n<Error><Code>${code}</Code></Error>`;
 

@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { NodeHandle } from "../../../pkg/api/index.js";
-import { deferred } from "../../../pkg/base/index.js";
 import { REJOIN_REQUEST } from "../../../pkg/replication/set-aside/inventory.js";
 import {
   clusterEnvironments,
@@ -408,7 +407,7 @@ describe("validate", () => {
 describe("the node handle", () => {
   it("close waits for a leader task, which can still write", async () => {
     const node = await closing(openStateMachine(list, { dataDir }));
-    const started = deferred();
+    const started = Promise.withResolvers<void>();
     let result: unknown;
     node.whileLeader(async ({ signal, apply }) => {
       started.resolve();

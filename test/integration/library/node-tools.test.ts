@@ -122,7 +122,7 @@ it("keeps working under fake timers", async () => {
 
 describe("an unusable better-sqlite3", () => {
   /** Installs the package beside a copy of better-sqlite3 that has no binary. */
-  async function startWith(version, flags = []) {
+  async function startWith(flags = []) {
     const root = testDirectory();
     const copy = (part) =>
       cpSync(path.join(ROOT, part), path.join(root, part), {
@@ -130,21 +130,21 @@ describe("an unusable better-sqlite3", () => {
         filter: (file) => !file.endsWith(".map"),
       });
     for (const part of ["package.json", "dist/lib", "node_modules/better-sqlite3/lib"]) copy(part);
-    const own = JSON.stringify({ version, main: "lib/index.js" });
+    const own = JSON.stringify({ main: "lib/index.js" });
     writeFileSync(path.join(root, "node_modules/better-sqlite3/package.json"), own);
-    for (const name of [...Object.keys(manifest.dependencies), "bindings"]) {
+    for (const name of Object.keys(manifest.dependencies)) {
       const part = `node_modules/${name}`;
       if (name !== "better-sqlite3") symlinkSync(path.join(ROOT, part), path.join(root, part));
     }
     return (await runCounter([{ NORNICDB_DATA_DIR: testDirectory() }], { root, flags })).err;
   }
 
-  it("names the blocked install script if its binary is missing", async () => {
-    expect(await startWith("12.11.1")).toMatch(/^Error: .*allowScripts.*npm rebuild/m);
+  it("names the remedy if its binary is missing", async () => {
+    expect(await startWith()).toMatch(/^Error: .*binary of better-sqlite3.*reinstall/m);
   });
 
-  it("is not loaded in version 13 under Node.js 20", async () => {
-    const flags = preload('Object.defineProperty(process.versions, "node", { value: "20.19.0" });');
-    expect(await startWith("13.2.0", flags)).toContain("13.2.0 needs Node.js 22 or later");
+  it("is not loaded under an older Node.js", async () => {
+    const flags = preload('Object.defineProperty(process.versions, "node", { value: "24.19.0" });');
+    expect(await startWith(flags)).toContain("needs Node.js 26 or later, and this is 24.19.0");
   });
 });

@@ -168,7 +168,7 @@ it("nornicctl needs no listener, and finds the data directory of a running or st
     expect(err).toContain("mistyped");
   }
   const waiting = app.ctl("wait");
-  start(app.env, cwd);
+  void start(app.env, cwd);
   expect(await waiting).toMatchObject({ exit: 0 });
 });
 

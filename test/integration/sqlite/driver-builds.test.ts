@@ -6,11 +6,10 @@ import path from "node:path";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
+import { REGISTER, ROOT } from "../../harness/nornicd.js";
 import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
 import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { OWN_RUNTIME, runtimeOf } from "../../support/sqlite/runtimes.js";
 import { HARMFUL_TEMPORARIES, HARMLESS_TEMPORARIES } from "../../support/sqlite/temporaries.js";
 
 const PROGRAM = path.join(ROOT, "test/harness/workloads/driver-statements.cjs");
@@ -18,7 +17,7 @@ const DRIVERS = [
   ["better-sqlite3", "better-sqlite3", {}],
   ["libsql", "libsql", {}],
   ["sqlite3", NODE_SQLITE3, requires("node-sqlite3")],
-  ["node:sqlite", "node:sqlite", requires("node-24")],
+  ["node:sqlite", "node:sqlite", {}],
 ] as const;
 
 /** These change no result of a statement that the node accepts. */
@@ -34,16 +33,18 @@ for (const [name, driver, options] of DRIVERS) {
   describe(name, options, () => {
     /** @returns the outcomes on a plain file and on the replicated one */
     function runBoth(groups: string[][], schema = "") {
-      const { node, preload } = name === "node:sqlite" ? runtimeOf("24") : OWN_RUNTIME;
       const cwd = scratchDirectory();
-      const modules = name === "node:sqlite" ? {} : { NODE_PATH: `${ROOT}/node_modules` };
-      const env = { ...process.env, NORNICDB_SQLITE_FILE: "app.db", ...modules };
+      const env = {
+        ...process.env,
+        NORNICDB_SQLITE_FILE: "app.db",
+        NODE_PATH: `${ROOT}/node_modules`,
+      };
       const run = async (file: string, ...flags: string[]) => {
         new Database(path.join(cwd, file)).exec(schema).close();
         const args = [...flags, PROGRAM, driver, file, JSON.stringify(groups)];
-        return JSON.parse((await promisify(execFile)(node, args, { cwd, env })).stdout);
+        return JSON.parse((await promisify(execFile)(process.execPath, args, { cwd, env })).stdout);
       };
-      return Promise.all([run("real.db"), run("app.db", "--require", preload)]);
+      return Promise.all([run("real.db"), run("app.db", "--require", REGISTER)]);
     }
 
     it("differs from the node's SQLite only in the options that the reference lists", async () => {

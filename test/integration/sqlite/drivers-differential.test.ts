@@ -3,7 +3,7 @@
 import { createRequire } from "node:module";
 import path from "node:path";
 import RealDatabase from "better-sqlite3";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { ROOT } from "../../harness/nornicd.js";
@@ -18,7 +18,7 @@ const { TRACES } = load(path.join(ROOT, "test/harness/workloads/driver-traces.cj
 const oneOf = fc.constantFrom;
 
 async function compare(driver, ours, real) {
-  const steps = stepsOf(driver);
+  const steps = await stepsOf(driver);
   const expected = await TRACES[driver](real, path.join(scratchDirectory(), "real.db"), steps);
   expectSameTrace(await TRACES[driver](ours, FILE, steps), expected, steps);
 }
@@ -99,7 +99,7 @@ describe("sqlite3", requires("node-sqlite3"), () => {
     const real = load(NODE_SQLITE3);
     const { sqlite3 } = driversOn((await clusterEnvironments("standalone"))[0]);
     const [ours, theirs] = [new sqlite3.Database(FILE), new real.Database(":memory:")];
-    for (const program of fc.sample(tree, { seed: SEED, numRuns: scaled(40, 1_000) }))
+    for (const program of await fc.sample(tree, { seed: SEED, numRuns: scaled(40, 1_000) }))
       expect(await trace(ours, program), fc.stringify(program)).toEqual(
         await trace(theirs, program),
       );

@@ -4,7 +4,6 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { deferred } from "../../../pkg/base/index.js";
 import { SetAside } from "../../../pkg/files/disk/set-aside.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { PathReader } from "../../../pkg/files/thread/path-reader.js";
@@ -185,8 +184,8 @@ it("FS-4 a cut does not send the chunks that are being staged", requires("linux"
   const { log, leader } = await leaderOf();
   const descriptor = fs.openSync(leader.at("data/log"), "a");
   onTestFinished(() => fs.closeSync(descriptor));
-  const staging = deferred();
-  const sent = deferred();
+  const staging = Promise.withResolvers<void>();
+  const sent = Promise.withResolvers<void>();
   log.beforeSend = () => {
     log.beforeSend = () => {};
     staging.resolve();

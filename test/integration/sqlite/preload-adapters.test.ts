@@ -5,29 +5,22 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
+import { REGISTER, ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
-import { repeated } from "../../support/lane-sampling.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import {
-  NODE_SQLITE_VERSIONS,
-  OWN_RUNTIME,
-  type Runtime,
-  runtimeOf,
-} from "../../support/sqlite/runtimes.js";
 
 const CASES = path.join(ROOT, "test/harness/workloads/adapter-cases.cjs");
 
-function applicationOn({ node, preload }: Runtime) {
+function application() {
   const cwd = scratchDirectory();
   const env = { ...process.env, NORNICDB_SQLITE_FILE: "app.db", NODE_PATH: `${ROOT}/node_modules` };
-  const plain = (...args: string[]) => promisify(execFile)(node, args, { cwd, env });
-  return { cwd, plain, preloaded: (...args: string[]) => plain("--require", preload, ...args) };
+  const plain = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd, env });
+  return { cwd, plain, preloaded: (...args: string[]) => plain("--require", REGISTER, ...args) };
 }
 
-function testAdapter(driver: string, runtime: () => Runtime) {
+function testAdapter(driver: string) {
   it("gives the outcomes of the original, for the replicated file and for another", async () => {
-    const { cwd, plain, preloaded } = applicationOn(runtime());
+    const { cwd, plain, preloaded } = application();
     const expected = JSON.parse((await plain(CASES, driver, "same", "real.db")).stdout);
     for (const file of ["app.db", "other.db"])
       expect(JSON.parse((await preloaded(CASES, driver, "same", file)).stdout)).toEqual(expected);
@@ -37,7 +30,7 @@ function testAdapter(driver: string, runtime: () => Runtime) {
   });
 
   it("refuses by name what cannot be replicated, and changes nothing", async () => {
-    const { stdout } = await applicationOn(runtime()).preloaded(CASES, driver, "refused", "app.db");
+    const { stdout } = await application().preloaded(CASES, driver, "refused", "app.db");
     const outcomes = Object.entries(JSON.parse(stdout));
     expect(outcomes.length).toBeGreaterThan(3);
     for (const [name, { outcome, rows }] of outcomes) {
@@ -48,7 +41,7 @@ function testAdapter(driver: string, runtime: () => Runtime) {
 }
 
 describe("libsql", () => {
-  testAdapter("libsql", () => OWN_RUNTIME);
+  testAdapter("libsql");
 
   it("keeps no descriptors for the handles that a client drops", requires("linux"), async () => {
     const program = `(async () => {
@@ -66,21 +59,30 @@ describe("libsql", () => {
       }
       console.log(JSON.stringify({ growth: descriptors[1] - descriptors[0], rows: count.get() }));
     })()`;
-    const { stdout } = await applicationOn(OWN_RUNTIME).preloaded("-e", program);
+    const { stdout } = await application().preloaded("-e", program);
     const { growth, rows } = JSON.parse(stdout);
     expect(rows).toEqual([100]);
     expect(growth).toBeLessThan(10);
   });
 });
 
-for (const version of NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))) {
-  describe(`node:sqlite of Node.js ${version}`, requires(`node-${version}`), () => {
-    testAdapter("node:sqlite", () => runtimeOf(version));
+describe("node:sqlite", () => {
+  testAdapter("node:sqlite");
 
-    it("gives no experimental warning to a program that does not load it", async () => {
-      const program = `process.on("warning", console.log); console.log(process.emitWarning.name)`;
-      const { stdout } = await applicationOn(runtimeOf(version)).preloaded("-e", program);
-      expect(stdout).toBe("emitWarning\n");
-    });
+  it("gives no experimental warning to a program that does not load it", async () => {
+    const { stdout, stderr } = await application().preloaded(
+      "-e",
+      `process.on("warning", console.log)`,
+    );
+    expect(stdout + stderr).not.toMatch(/Warning/);
   });
-}
+
+  it("replaces its classes under both of their names", async () => {
+    const program = `const { Database, DatabaseSync } = require("node:sqlite");
+      new Database("app.db").exec("CREATE TABLE t (v); INSERT INTO t VALUES (7)");
+      console.log(new DatabaseSync("app.db").prepare("SELECT v FROM t").get().v)`;
+    const { cwd, preloaded } = application();
+    expect((await preloaded("-e", program)).stdout).toBe("7\n");
+    expect(readFileSync(path.join(cwd, "app.db"), "latin1")).not.toContain("CREATE TABLE t ");
+  });
+});

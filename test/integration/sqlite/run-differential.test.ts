@@ -4,7 +4,6 @@ import { expect, it } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
 import { repeated } from "../../support/lane-sampling.js";
 import { type DriverName, SEED } from "../../support/sqlite/driver-steps.js";
-import { NODE_SQLITE_VERSIONS, runtimeOf } from "../../support/sqlite/runtimes.js";
 import { type TracedMember, tracedMembers } from "../../support/sqlite/traced-cluster.js";
 
 /** Compares a driver on a leader and on a follower, with a new seed for each. */
@@ -31,14 +30,8 @@ it(
   },
 );
 
-for (const version of NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))) {
-  it(
-    `node:sqlite equals its original on Node.js ${version}`,
-    requires("linux", `node-${version}`),
-    async () => {
-      const [piped, other, plain] = await tracedMembers(runtimeOf(version));
-      await compare("node:sqlite", piped, other);
-      if (repeated(false, true)) await compare("node:sqlite", plain, other);
-    },
-  );
-}
+it("node:sqlite equals its original", requires("linux"), async () => {
+  const [piped, other, plain] = await tracedMembers();
+  await compare("node:sqlite", piped, other);
+  if (repeated(false, true)) await compare("node:sqlite", plain, other);
+});

@@ -11,15 +11,14 @@ import { WebSocket } from "ws";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
 import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { nodeSqliteDirectory, requires } from "../../harness/prerequisites.js";
+import { requires } from "../../harness/prerequisites.js";
 import { buildReleased } from "../../harness/released.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { Server } from "../../harness/served.js";
 import { isRunning, Machine, POLLS, Program } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
+import { repetition } from "../../support/lane-sampling.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { NODE_SQLITE_VERSIONS } from "../../support/sqlite/runtimes.js";
 
 const host = "127.0.0.1";
 const workload = (name: string) => path.join(ROOT, "test/harness/workloads", name);
@@ -124,43 +123,32 @@ for (const mode of ["standalone", "raft", "ha_standby"] as const) {
   );
 }
 
-for (const version of ["own", ...NODE_SQLITE_VERSIONS.slice(0, repeated(1, 3))]) {
-  const isOwn = version === "own";
-  const node = isOwn ? "node" : path.join(nodeSqliteDirectory(version), "node");
-  describe(`on Node.js (${version})`, isOwn ? {} : requires(`node-${version}`), () => {
-    it("HO-3 sockets behave as without the preload", async () => {
-      const command = [node, workload("socket-behaviour.cjs")];
-      const [machine] = await machinesOf("standalone");
-      const plain = new Program(command, machine.directory, SETTINGS);
-      const held = machine.run(command);
-      expect([await plain.exited, plain.lines.at(-1)], plain.err).toEqual([0, "finished"]);
-      expect([await held.exited, held.lines], held.err).toEqual([0, plain.lines]);
-    });
+it("HO-3 sockets behave as without the preload", async () => {
+  const command = ["node", workload("socket-behaviour.cjs")];
+  const [machine] = await machinesOf("standalone");
+  const plain = new Program(command, machine.directory, SETTINGS);
+  const held = machine.run(command);
+  expect([await plain.exited, plain.lines.at(-1)], plain.err).toEqual([0, "finished"]);
+  expect([await held.exited, held.lines], held.err).toEqual([0, plain.lines]);
+});
 
-    it("HO-7 a response waits for the writes that have begun", requires("linux"), async () => {
-      const [machine] = await machinesOf("standalone", { UV_THREADPOOL_SIZE: "1" });
-      const command = [node, workload("unawaited-writes.cjs")];
-      const names = ["stream", "descriptor", "callback", "promise", "blocked"];
-      machine.run(command);
-      for (const name of names) {
-        const { address } = await listenerOf([machine], "http");
-        await new Promise((done) =>
-          overHttp(address, name, () => done(machine.current.signal("SIGKILL"))),
-        );
-        rmSync(machine.at("data"), { recursive: true });
-        machine.run(command);
-      }
-      await listenerOf([machine], "http");
-      const stored = names.map((name) => machine.at(`data/${name}`)).filter(existsSync);
-      expect(stored.map((file) => readFileSync(file, "utf8"))).toEqual(Array(4).fill("abc"));
-    });
-
-    if (!isOwn)
-      it("HO-1 every protocol is held", { ...repetition(), timeout: 300_000 }, async () => {
-        await killAtFirstBytes(await machinesOf("standalone"), [node, APPLICATION[1]]);
-      });
-  });
-}
+it("HO-7 a response waits for the writes that have begun", requires("linux"), async () => {
+  const [machine] = await machinesOf("standalone", { UV_THREADPOOL_SIZE: "1" });
+  const command = ["node", workload("unawaited-writes.cjs")];
+  const names = ["stream", "descriptor", "callback", "promise", "blocked"];
+  machine.run(command);
+  for (const name of names) {
+    const { address } = await listenerOf([machine], "http");
+    await new Promise((done) =>
+      overHttp(address, name, () => done(machine.current.signal("SIGKILL"))),
+    );
+    rmSync(machine.at("data"), { recursive: true });
+    machine.run(command);
+  }
+  await listenerOf([machine], "http");
+  const stored = names.map((name) => machine.at(`data/${name}`)).filter(existsSync);
+  expect(stored.map((file) => readFileSync(file, "utf8"))).toEqual(Array(4).fill("abc"));
+});
 
 it("HO-2 HO-6 an instance whose node is suspended does not respond, and none of it outlives its successor's start", {
   ...requires("linux"),

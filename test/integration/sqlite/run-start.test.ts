@@ -1,7 +1,6 @@
 /** `run` starts what plain Node.js starts. */
 
 import { cpSync, readdirSync, realpathSync } from "node:fs";
-import { createRequire } from "node:module";
 import path from "node:path";
 import { expect, it } from "vitest";
 import { LAUNCHER, NORNICCTL, ROOT } from "../../harness/nornicd.js";
@@ -49,7 +48,7 @@ it("serves an entry point that a require hook compiles, a worker from a string, 
   const loader = ["--no-warnings", "--loader", "./loader.mjs", "worker.cjs"];
   expect(await once(loader)).toEqual(served("rows 5"));
 
-  const old = ["--no-experimental-require-module", "-e"];
+  const old = ["--no-require-module", "-e"];
   expect(await once([...old, "console.log('started')"])).toEqual(served("started"));
   expect((await once([...old, count()])).err).toContain("cannot replace the SQLite driver");
 });
@@ -72,17 +71,19 @@ it("recognizes a driver by the name of its package, and names a fork that it can
   expect((await open("fork")).err).toMatch(/better-sqlite3-multiple-ciphers is not supported/);
 });
 
-it("names the remedy if the command's Node.js cannot load this package's better-sqlite3", async () => {
-  const manifest = createRequire(LAUNCHER).resolve("better-sqlite3/package.json");
-  // Version 13 ends Node.js 20 with a segmentation fault when its addon loads.
-  const { once } = await member({
-    "mismatch.cjs": `Object.defineProperty(process.versions, "node", { value: "20.19.0" });
-      require(${JSON.stringify(manifest)}).version = "13.2.0";
-      process.dlopen = () => process.kill(process.pid, "SIGKILL");`,
+it("starts a command on an older Node.js, but gives it no SQLite driver", async () => {
+  const { machine } = await member({
+    "older.cjs": `Object.defineProperty(process.versions, "node", { value: "24.19.0" });`,
   });
-  expect(await once(["-r", "./mismatch.cjs", "-e", count()])).toMatchObject({
+  const older = async (code: string) => {
+    const shell = 'NODE_OPTIONS="-r ./older.cjs $NODE_OPTIONS" exec node -e "$0"';
+    const program = machine.node([LAUNCHER, "run", "--once", "--", "sh", "-c", shell, code]);
+    return { exit: await program.exited, out: program.lines.join("\n"), err: program.err };
+  };
+  expect(await older("console.log('started')")).toMatchObject({ exit: 0, out: "started" });
+  expect(await older(count())).toMatchObject({
     exit: 1,
-    err: expect.stringContaining("13.2.0 needs Node.js 22 or later"),
+    err: expect.stringContaining("needs Node.js 26 or later"),
   });
 });
 

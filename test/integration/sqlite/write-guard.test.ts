@@ -7,11 +7,10 @@ import { describe, expect, it } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { writePolicy } from "../../../pkg/files/unlisted/policy.js";
 import { POLICY_VARIABLE, readFindings } from "../../../pkg/files/unlisted/record.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { REGISTER, ROOT } from "../../harness/nornicd.js";
 import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
 import { Machine, Program } from "../../harness/supervised.js";
 import { CHANGING, FORMS, UNCHANGING } from "../../harness/workloads/writing-calls.mjs";
-import { OWN_RUNTIME, type Runtime, runtimeOf } from "../../support/sqlite/runtimes.js";
 
 const CALLS = path.join(ROOT, "test/harness/workloads/writing-calls.mjs");
 const REPORT = `const attempt = async (name, work) =>
@@ -27,15 +26,19 @@ class Guarded extends Machine {
     { canList: true, mode: "raft", hasLevel: true },
   );
 
-  async output(args: string[], { node, preload }: Runtime = OWN_RUNTIME): Promise<Program> {
+  async output(args: string[]): Promise<Program> {
     const env = { [POLICY_VARIABLE]: JSON.stringify(this.policy), NORNIC_NODE_DIR: this.dataDir };
-    const program = new Program([node, "--require", preload, ...args], this.directory, env);
+    const program = new Program(
+      [process.execPath, "--require", REGISTER, ...args],
+      this.directory,
+      env,
+    );
     expect(await program.exited, program.err).toBe(0);
     return program;
   }
 
-  async script(code: string, runtime?: Runtime): Promise<string[]> {
-    return (await this.output(["-e", `${REPORT} (async () => { ${code} })()`], runtime)).lines;
+  async script(code: string): Promise<string[]> {
+    return (await this.output(["-e", `${REPORT} (async () => { ${code} })()`])).lines;
   }
 
   setState(state: object): void {
@@ -43,7 +46,7 @@ class Guarded extends Machine {
   }
 }
 
-async function checkCalls(runtime: Runtime): Promise<void> {
+it("WR-1 each call of fs is refused for an unlisted path, and otherwise unchanged", async () => {
   const machine = new Guarded({}, { source: "source" });
   for (const parent of ["plain", "listed", "local", "unlisted"])
     for (const at of [...CHANGING, ...UNCHANGING].keys())
@@ -54,10 +57,10 @@ async function checkCalls(runtime: Runtime): Promise<void> {
       }
   const tree = () => readdirSync(machine.at("unlisted"), { recursive: true });
   const before = tree();
-  const plain = new Program([runtime.node, CALLS, "plain"], machine.directory, {});
-  const guarded = await machine.output([CALLS, "listed", "local", "unlisted"], runtime);
+  const plain = new Program([process.execPath, CALLS, "plain"], machine.directory, {});
+  const guarded = await machine.output([CALLS, "listed", "local", "unlisted"]);
   const worker = `new worker_threads.Worker(${JSON.stringify(CALLS)}, { argv: ["unlisted"], env: {} })`;
-  const inWorker = await machine.output(["-e", worker], runtime);
+  const inWorker = await machine.output(["-e", worker]);
   await plain.exited;
   const outcomes = (program: Program, parent: string): string[] =>
     JSON.parse(program.printed(parent)[0]);
@@ -71,11 +74,6 @@ async function checkCalls(runtime: Runtime): Promise<void> {
   expect(outcomes(guarded, "unlisted")).toEqual(refused);
   expect(outcomes(inWorker, "unlisted")).toEqual(refused);
   expect(tree()).toEqual(before);
-}
-
-describe("WR-1 each call of fs is refused for an unlisted path, and otherwise unchanged", () => {
-  it("on this Node.js", () => checkCalls(OWN_RUNTIME));
-  it("on Node.js 24", requires("node-24"), () => checkCalls(runtimeOf("24")));
 });
 
 it("WR-1 follows links, covers streams, and allows the way to a listed path", async () => {
@@ -142,6 +140,15 @@ it("WR-2 refuses new files and content past a limit, and allows deletions", asyn
   ]);
 });
 
+it("WR-2 limits the handle of mkstemp in a process that has opened no other", async () => {
+  const machine = new Guarded({}, { "listed/a": "" });
+  machine.setState({ bytes: FILE_LIMITS.totalBytesMax - 10 });
+  const lines = await machine.script(`const { handle } = await fs.promises.mkstemp("listed/t-");
+    await attempt("write", () => handle.write("x".repeat(100)));
+    await handle.close();`);
+  expect(lines).toEqual(["write ENOSPC"]);
+});
+
 describe("WR-1 a driver creates no unlisted database, and opens one read-only", () => {
   const blocking = (open: string) => `async (file, sql) => { ${open}.exec(sql) }`;
   const libsql = JSON.stringify(path.join(ROOT, "node_modules/libsql"));
@@ -150,7 +157,7 @@ describe("WR-1 a driver creates no unlisted database, and opens one read-only", 
       error ? reject(error) : db.exec(sql, (error) => (error ? reject(error) : resolve())));
   })`;
 
-  async function checkDriver(run: string, runtime?: Runtime): Promise<void> {
+  async function checkDriver(run: string): Promise<void> {
     const machine = new Guarded({}, { "listed/.keep": "", "local/.keep": "" });
     new Database(machine.at("old.db")).exec("CREATE TABLE t (v)").close();
     const lines = await machine.script(
@@ -159,7 +166,6 @@ describe("WR-1 a driver creates no unlisted database, and opens one read-only", 
       for (const file of ["listed/a.db", "local/a.db", ":memory:", "new.db", "old.db"])
         console.log(await show(file, "CREATE TABLE u (v)"));
       console.log(await show("old.db", "SELECT * FROM t"));`,
-      runtime,
     );
     const [refused, readOnly] = [/new\.db is neither.*NORNICDB_FILES/, /readonly database/];
     const failures = [refused, readOnly].map((one) => expect.stringMatching(one));
@@ -170,7 +176,5 @@ describe("WR-1 a driver creates no unlisted database, and opens one read-only", 
   it("better-sqlite3", () => checkDriver(blocking(`require("better-sqlite3")(file)`)));
   it("libsql", () => checkDriver(blocking(`new (require(${libsql}))(file)`)));
   it("sqlite3", requires("node-sqlite3"), () => checkDriver(sqlite3));
-  it("node:sqlite", requires("node-24"), () =>
-    checkDriver(blocking(`new (require("node:sqlite").DatabaseSync)(file)`), runtimeOf("24")),
-  );
+  it("node:sqlite", () => checkDriver(blocking(`new (require("node:sqlite").DatabaseSync)(file)`)));
 });

@@ -119,7 +119,7 @@ afterAll(async () => {
 
 describe("after a failover that lost acknowledged writes", () => {
   it("HA-40 a lost version matches no later write, and surviving versions still match", async () => {
-    for (let version = 0; version < lost.put.body.version; ) {
+    for (let version = 0; version < lost.put.body.version;) {
       version = (await put("b", "x", { by: "b", after: version })).body.version;
     }
     expect((await put("b", "x", { by: "stale" }, ifMatch(lost.put))).status).toBe(412);

@@ -8,13 +8,7 @@ import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Storage } from "../../../pkg/api/storage.js";
-import {
-  deferred,
-  NO_POSITION,
-  parseRegionId,
-  type RegionId,
-  toLogIndex,
-} from "../../../pkg/base/index.js";
+import { NO_POSITION, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { systemTimers } from "../../../pkg/runtime/node/index.js";
 import {
@@ -220,7 +214,7 @@ test("a long scan blocks neither writes nor point reads", async () => {
 });
 
 test("ST-33 when a thread dies, every call fails and the owner is notified (FC-191)", async () => {
-  const failed = deferred<Error>();
+  const failed = Promise.withResolvers<Error>();
   const storage = await storagePackage.openSqliteStorage({
     path: newPath(),
     threads: "worker",

@@ -41,7 +41,7 @@ function mutate(bytes: Buffer, random: SeededRandom): Buffer {
 it(`${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Map<string, number>();
-  for (let mutations = 0; mutations < COUNT; ) {
+  for (let mutations = 0; mutations < COUNT;) {
     const { stream, connection, received, loggedErrors } = openConnection({
       messageBytesMax: 10_000,
     });

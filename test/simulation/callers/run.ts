@@ -1,4 +1,3 @@
-import { deferred } from "../../../pkg/base/index.js";
 import type { Mode } from "../../../pkg/replication/index.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
 import { Deployment, type Member, type Release } from "../slowness/deployment.js";
@@ -79,7 +78,7 @@ class Run {
   async #upgrade(fault: string | undefined): Promise<void> {
     const deployment = this.#deployment;
     const { random } = deployment;
-    const raising = deferred();
+    const raising = Promise.withResolvers<void>();
     if (this.#retrier) this.#retrier.pause = raising.promise;
     // The expected responses assume that every member has applied the first format level.
     await Promise.all(deployment.members.map(({ replicator }) => replicator.read("QUORUM")));

@@ -27,7 +27,7 @@ async function countWork(): Promise<Table> {
     bundle: true,
     format: "esm",
     platform: "node",
-    target: "node20",
+    target: "node26",
     packages: "external",
   });
   const { code, out, err } = await runNode(["--no-opt", "--no-maglev", outfile]);

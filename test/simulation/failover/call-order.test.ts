@@ -1,5 +1,4 @@
 import { expect, it } from "vitest";
-import { deferred } from "../../../pkg/base/index.js";
 import { DEFAULT_LIMITS } from "../../../pkg/replication/index.js";
 import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
 import { startPair, startRaft } from "./deployments.js";
@@ -31,7 +30,7 @@ it("a forwarded write awaits its response for the caller's timeout", async () =>
   const storage = createMemoryStorage();
   const nodes = await startRaft({ storage });
   const applyBatch = storage.applyBatch.bind(storage);
-  const slowApply = deferred();
+  const slowApply = Promise.withResolvers<void>();
   storage.applyBatch = (...args) => slowApply.promise.then(() => applyBatch(...args));
   const write = nodes.node("b").replicator.apply(put(""), { timeoutMs: 20_000 });
   const outcome = Promise.allSettled([write]);

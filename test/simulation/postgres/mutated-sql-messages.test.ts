@@ -116,7 +116,7 @@ async function openBystander(fixture: SqlFixture) {
 it(`${COUNT} corrupted messages each get a response or a closed connection`, async () => {
   const random = seededRandom(SEED);
   const seen = new Set<string>();
-  for (let mutations = 0; mutations < COUNT; ) {
+  for (let mutations = 0; mutations < COUNT;) {
     const fixture = await openSqlFixture();
     const queryBystander = await openBystander(fixture);
     for (let many = 0; many < CONNECTIONS_PER_FIXTURE && mutations < COUNT; many += 1) {

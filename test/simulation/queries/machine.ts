@@ -2,7 +2,6 @@ import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from "nod
 import { join } from "node:path";
 import { kindOf } from "../../../pkg/api/kind-of.js";
 import type { ObjectStore } from "../../../pkg/backup/index.js";
-import { type Deferred, deferred } from "../../../pkg/base/index.js";
 import { type Config, loadConfig } from "../../../pkg/config/index.js";
 import { createService, type Service } from "../../../pkg/database/service/index.js";
 import { openQueries, type Queries } from "../../../pkg/database/session/index.js";
@@ -57,7 +56,7 @@ export interface NodeProcess {
   readonly clock: NodeTime;
   readonly network: ProcessNetwork;
   /** Resolves when the process dies. Its pending requests never complete. */
-  readonly ended: Deferred;
+  readonly ended: PromiseWithResolvers<void>;
   replicator?: ReplicatorClient;
   storage?: SqliteStorage;
   service?: Service;
@@ -107,7 +106,7 @@ export class Machine {
     const clock = this.#context.time.clock({ skewMs: this.#random.between(-500, 500) });
     const random = this.#random.fork(`life-${this.#incarnation}`);
     const { network } = this.#node.spawn({ clock, random });
-    const process: NodeProcess = { clock, network, ended: deferred() };
+    const process: NodeProcess = { clock, network, ended: Promise.withResolvers<void>() };
     this.process = process;
     this.#opened.push(process);
     this.#open(process, random).catch((error: Error) => {

@@ -1,4 +1,4 @@
-import { type Deferred, deferred, type NodeId } from "../../../pkg/base/index.js";
+import type { NodeId } from "../../../pkg/base/index.js";
 import type { Config } from "../../../pkg/config/index.js";
 import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
 import type { ReplicatorClient } from "../../../pkg/replication/index.js";
@@ -44,7 +44,7 @@ export interface NodeProcess {
   readonly clock: NodeTime;
   readonly client: ReplicatorClient;
   /** Resolves when the process has ended. */
-  readonly ended: Deferred;
+  readonly ended: PromiseWithResolvers<void>;
   readonly storage: SurvivingStorage;
   /** Set during startup. */
   transport: Transport | undefined;
@@ -136,7 +136,7 @@ export class Machine extends SimNode {
     const process: NodeProcess = {
       clock,
       client: this.#newClient(storage, random, () => process),
-      ended: deferred(),
+      ended: Promise.withResolvers<void>(),
       storage,
       transport: undefined,
       core: undefined,

@@ -38,7 +38,7 @@ export function pureOutcome(
     new MemoryEntityStore(),
     REGION_RULES,
   );
-  for (let moved = true; moved; ) {
+  for (let moved = true; moved;) {
     moved = false;
     for (const [region, texts] of random?.shuffle([...changes]) ?? changes) {
       const have = state.meta.have.get(region) ?? 0;

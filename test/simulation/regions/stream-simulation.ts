@@ -122,7 +122,7 @@ export class StreamSimulation {
       for (const node of cluster.nodes) node.input({ kind: "tick" });
       this.#advance(cluster);
     }
-    for (let at = this.#due.findIndex((due) => due.at <= this.#now); at >= 0; ) {
+    for (let at = this.#due.findIndex((due) => due.at <= this.#now); at >= 0;) {
       this.#due.splice(at, 1)[0]?.run();
       at = this.#due.findIndex((due) => due.at <= this.#now);
     }

@@ -1,4 +1,3 @@
-import { deferred } from "../../../pkg/base/index.js";
 import { delay } from "../../../pkg/runtime/index.js";
 import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
 import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
@@ -27,10 +26,10 @@ export class SimInstance implements Instance {
   isSignalled = false;
   isGone = false;
   /** Defined from SIGSTOP until SIGCONT. */
-  suspension: ReturnType<typeof deferred<void>> | undefined;
+  suspension: PromiseWithResolvers<void> | undefined;
   /** The last write of its handler for SIGTERM: undefined until that has ended. */
   farewell: boolean | undefined;
-  readonly #exit = deferred<Exit>();
+  readonly #exit = Promise.withResolvers<Exit>();
   readonly #session: DriverSession;
   readonly #deps;
   #writing: Promise<unknown> = Promise.resolve();
@@ -65,7 +64,7 @@ export class SimInstance implements Instance {
 
   signal(signal: string): void {
     this.world.trace?.(`${this.machine.name} instance ${this.number} gets ${signal}`);
-    if (signal === "SIGSTOP") this.suspension = deferred();
+    if (signal === "SIGSTOP") this.suspension = Promise.withResolvers<void>();
     else if (signal === "SIGCONT") this.#resume();
     else {
       this.isSignalled = true;

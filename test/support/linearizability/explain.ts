@@ -90,7 +90,7 @@ function isDefinite({ outcome }: Operation): boolean {
 function smallestCore(prefix: readonly Operation[], oracle: Oracle): Operation[] {
   let core = prefix.filter(isDefinite).sort((a, b) => a.returnedAt - b.returnedAt);
   for (let size = core.length >> 1; size >= 1; size >>= 1) {
-    for (let at = 0; at < core.length && !oracle.isExhausted; ) {
+    for (let at = 0; at < core.length && !oracle.isExhausted;) {
       const rest = [...core.slice(0, at), ...core.slice(at + size)];
       const kept = new Set(rest);
       const weaker = prefix.flatMap((operation) =>

@@ -3,9 +3,7 @@ export type Value = string | number | boolean;
 
 /** The precondition of a compare-and-set. */
 export type Expectation =
-  | { readonly value: Value }
-  | { readonly exists: boolean }
-  | { readonly version: number };
+  { readonly value: Value } | { readonly exists: boolean } | { readonly version: number };
 
 /** The operation definitely did not take effect, and never will. */
 export interface Refused {

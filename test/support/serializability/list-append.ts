@@ -124,7 +124,7 @@ function findCycle(edges: readonly Dependency[]): readonly Dependency[] {
   for (const root of unexplored.keys()) {
     const path: Dependency[] = [];
     const onPath = new Set([root]);
-    for (let node: number | undefined = root; node !== undefined; ) {
+    for (let node: number | undefined = root; node !== undefined;) {
       const edge: Dependency | undefined = unexplored.get(node)?.pop();
       if (edge === undefined) {
         onPath.delete(node);

@@ -164,7 +164,7 @@ export async function openSqlFixture(
         statement.action.kind === "write"
           ? commit(statementRequest)
           : unwrap(host.open(statementRequest));
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const batch = whole ?? unwrap(host.next(cursors, 0));
         rows.push(...readRows(Buffer.from(batch.bytes)));
         isLast = batch.isLast;

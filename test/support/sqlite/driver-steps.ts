@@ -1,6 +1,6 @@
 /** Seeded call sequences for each driver, which `test/harness/workloads/driver-traces.cjs` runs. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { scaled } from "../lane-sampling.js";
 
@@ -132,7 +132,7 @@ const STEPS = {
 
 export type DriverName = keyof typeof STEPS;
 
-export const stepsOf = (driver: DriverName, seed = SEED): unknown[] =>
+export const stepsOf = (driver: DriverName, seed = SEED): Promise<unknown[]> =>
   fc.sample<unknown>(STEPS[driver], { seed, numRuns: scaled(400, 5_000) });
 
 /** Reports the first difference, because the later ones follow from it. */

@@ -4,7 +4,6 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
 import type { SqliteDefinition } from "../../../pkg/api/sqlite.js";
-import { type Deferred, deferred } from "../../../pkg/base/deferred.js";
 import type { Environment, LogLine } from "../../harness/embedded-cluster.js";
 import { bundleUrl } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
@@ -18,7 +17,7 @@ export class SqliteProcess {
   readonly lines: LogLine[] = [];
   readonly #definition: SqliteDefinition;
   readonly #bundle: string;
-  readonly #pending = new Map<number, Deferred<unknown>>();
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #child: ChildProcess | undefined;
   #calls = 0;
 
@@ -68,7 +67,7 @@ export class SqliteProcess {
   /** Calls a method of the database or its replicator. */
   async call<T>(method: string, ...args: unknown[]): Promise<T> {
     if (this.#child === undefined) throw new Error("the node is stopped");
-    const response = deferred<unknown>();
+    const response = Promise.withResolvers<unknown>();
     this.#calls += 1;
     this.#pending.set(this.#calls, response);
     this.#child.send({ id: this.#calls, method, args }, () => {});

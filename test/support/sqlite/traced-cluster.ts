@@ -8,13 +8,12 @@ import { serialize } from "node:v8";
 import { expect } from "vitest";
 import { freePorts, loopback } from "../../../cmd/testing/launcher/index.js";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
 import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
 import { Machine, POLLS, Program } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
 import { run } from "../nornicctl.js";
 import { type DriverName, expectSameTrace, stepsOf } from "./driver-steps.js";
-import { OWN_RUNTIME, type Runtime } from "./runtimes.js";
 
 const TRACES = path.join(ROOT, "test/harness/workloads/driver-traces.cjs");
 
@@ -27,12 +26,11 @@ export class TracedMember {
   constructor(
     readonly env: Record<string, string>,
     readonly hasPipes: boolean,
-    readonly runtime: Runtime,
   ) {
     this.machine = new Machine();
     symlinkSync(NODE_SQLITE3, this.machine.at("node_modules/sqlite3"));
     symlinkSync(path.join(ROOT, "node_modules/libsql"), this.machine.at("node_modules/libsql"));
-    const command = [runtime.node, runtime.launcher, "run", "--instances", "all", "--", "/bin/sh"];
+    const command = [process.execPath, LAUNCHER, "run", "--instances", "all", "--", "/bin/sh"];
     const settings = {
       ...env,
       NORNICDB_LOCAL_FILES: "actual.json",
@@ -44,7 +42,7 @@ export class TracedMember {
   /** Runs Node.js under the preload, and requires that it succeeds. */
   async node(...args: readonly string[]): Promise<void> {
     const marker = `exited-${++this.#programs}`;
-    const quoted = [this.runtime.node, ...args].map((word) => `'${word}'`);
+    const quoted = [process.execPath, ...args].map((word) => `'${word}'`);
     this.#run.child.stdin?.write(`${quoted.join(" ")} </dev/null; echo ${marker} $?\n`);
     await until("the program has exited", async () => this.#run.printed(marker)[0], 4 * POLLS);
     expect(this.#run.printed(marker), this.#run.err).toEqual(["0"]);
@@ -62,11 +60,11 @@ export class TracedMember {
   /** @returns the number of pipes that the program had at its end */
   async compare(driver: DriverName, seed: number, label: string): Promise<number> {
     const { machine } = this;
-    const steps = stepsOf(driver, seed);
+    const steps = await stepsOf(driver, seed);
     writeFileSync(machine.at("steps"), serialize(steps));
     rmSync(machine.at("real.db"), { force: true });
     const real = [TRACES, driver, "real.db", "steps", "expected.json"];
-    await promisify(execFile)(this.runtime.node, real, { cwd: machine.directory });
+    await promisify(execFile)(process.execPath, real, { cwd: machine.directory });
     await this.node(TRACES, driver, "app.db", "steps", "actual.json");
     const [actual, expected] = ["actual.json", "expected.json"].map((name) =>
       JSON.parse(readFileSync(machine.at(name), "utf8")),
@@ -77,11 +75,10 @@ export class TracedMember {
 }
 
 /** Starts three Raft members, of which the last lacks `mkfifo`. */
-export async function tracedMembers(runtime = OWN_RUNTIME): Promise<TracedMember[]> {
+export async function tracedMembers(): Promise<TracedMember[]> {
   const ports = await freePorts(3);
   const members = (await clusterEnvironments("raft")).map(
-    (env, at) =>
-      new TracedMember({ ...env, NORNICDB_ADMIN_ADDR: loopback(ports[at]) }, at < 2, runtime),
+    (env, at) => new TracedMember({ ...env, NORNICDB_ADMIN_ADDR: loopback(ports[at]) }, at < 2),
   );
   await Promise.all(members.map((member) => member.node("--version")));
   return members;

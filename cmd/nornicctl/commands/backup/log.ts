@@ -43,7 +43,7 @@ export function backupLog(options: LogOptions, io: Io): Promise<CommandResult> {
       (index, at) => index < upTo && (at === 0 || index > after),
     );
     let found: TransactionSummary[] = [];
-    for (let end = upTo; found.length <= limit && starts.length > 0; ) {
+    for (let end = upTo; found.length <= limit && starts.length > 0;) {
       const range = { after: starts.pop() as number, upTo: end, onProgress: io.progress };
       const earlier: TransactionSummary[] = [];
       const onTransaction = (transaction: TransactionSummary) => {

@@ -90,7 +90,7 @@ export function doubleMetaphone(word: string): string {
   compiled ??= RULES.map(([pattern, sound]) => [new RegExp(pattern, "y"), sound]);
   const text = word.slice(0, LETTERS_MAX).toUpperCase();
   let code = "";
-  for (let at = 0; at < text.length && code.length < CODE_LENGTH; ) {
+  for (let at = 0; at < text.length && code.length < CODE_LENGTH;) {
     for (const [pattern, sound] of compiled) {
       pattern.lastIndex = at;
       if (!pattern.test(text)) continue;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Session } from "../../../../test/support/cypher/session.js";
 import { byteBudget } from "../../../base/index.js";
@@ -212,7 +212,7 @@ describe("APOC functions", () => {
     else expect(actual()).toStrictEqual(evaluate(expected));
   });
 
-  it("give a result or a query error for arguments of any type", () => {
+  it("give a result or a query error for arguments of any type", async () => {
     const values = [
       "null",
       "-1",
@@ -231,7 +231,7 @@ describe("APOC functions", () => {
     ).rows;
     for (const { name, parameters } of APOC_FUNCTIONS) {
       const text = `RETURN ${name}(${parameters.map((_, at) => `$a[${at}]`)})`;
-      const lists = fc.sample(
+      const lists = await fc.sample(
         fc.array(fc.constantFrom(...(samples as Value[])), { minLength: 4, maxLength: 4 }),
         { seed: 7, numRuns: 25 },
       );
@@ -271,14 +271,14 @@ it.each([
   ["coll.min([x IN $l | valueType(x)])", "COLLECT { UNWIND $l AS x RETURN min(valueType(x)) }[0]"],
   ["convert.fromJsonList(apoc.convert.toJson([$l, $m]))", "[$l, $m]"],
   ["cypher.runFirstColumnSingle('RETURN ' + apoc.text.toCypher($l), {})", "$l"],
-])("apoc.%s equals %s", (call, expected) => {
+])("apoc.%s equals %s", async (call, expected) => {
   const property = fc.property(lists, lists, (l, m) => {
     expect(evaluate(`apoc.${call}`, { l, m })).toStrictEqual(evaluate(expected, { l, m }));
   });
-  fc.assert(property, { seed: 19, numRuns: 40 });
+  await fc.assert(property, { seed: 19, numRuns: 40 });
 });
 
-it("reads and writes the JSON of JavaScript", () => {
+it("reads and writes the JSON of JavaScript", async () => {
   const property = fc.property(
     fc.jsonValue({ stringUnit: fc.constantFrom(...'a"\\\n\u0001é😀') }),
     (value) => {
@@ -289,7 +289,7 @@ it("reads and writes the JSON of JavaScript", () => {
       expect(JSON.parse(written as string)).toEqual(JSON.parse(text));
     },
   );
-  fc.assert(property, { seed: 19, numRuns: 100 });
+  await fc.assert(property, { seed: 19, numRuns: 100 });
 });
 
 it.each([

@@ -22,7 +22,7 @@ const PAGE = 1_024;
 /** The nodes with a label, or all nodes. */
 export function* nodesWith({ writeSet }: ExecutionState, label?: string): Generator<Key> {
   const { byKey } = writeSet.nodes;
-  for (let after: Key | undefined = 0; after !== undefined; ) {
+  for (let after: Key | undefined = 0; after !== undefined;) {
     const page = writeSet.source.keyed.scanNodes(label, after, PAGE);
     for (const key of page.keys) if (!byKey.has(key)) yield key;
     after = page.after;
@@ -39,8 +39,7 @@ export interface Link {
 
 export function* linksOf(run: ExecutionState, node: Key, adjacency: Adjacency): Generator<Link> {
   const neighbors = new Neighbors(run.writeSet, adjacency);
-  for (neighbors.start(node); neighbors.next(); )
-    yield { edge: neighbors.edge, end: neighbors.end };
+  for (neighbors.start(node); neighbors.next();) yield { edge: neighbors.edge, end: neighbors.end };
 }
 
 export const OUTGOING: Adjacency = { direction: "out", types: undefined };

@@ -95,7 +95,7 @@ class Traversal {
     let waiting: Frame[] = [];
     let framesMax = 0;
     try {
-      for (let left = this.#config.limit("limit"); left > 0; ) {
+      for (let left = this.#config.limit("limit"); left > 0;) {
         if (run.isDue()) yield null;
         if (frames.length === 0) [frames, waiting] = [waiting.reverse(), []];
         const frame = frames.at(-1);

@@ -37,7 +37,7 @@ export function* nearestNeighbors(
   const written = entity === "node" ? run.writeSet.nodes : run.writeSet.edges;
   const best = new Candidates(entity, count, run, memory);
   const column = run.graph.keyed.vectors(entity, property);
-  for (let from: Key | undefined = 0; from !== undefined; ) {
+  for (let from: Key | undefined = 0; from !== undefined;) {
     const { keys, scores, next } = column.scan(label, from, query);
     for (let at = 0; at < keys.length; at += 1) {
       const score = scores[at] as number;

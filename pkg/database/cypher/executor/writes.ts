@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
 import { type EdgeValue, Float, type Value, type ValueMap } from "../../../storage/values/index.js";
 import { runtimeError } from "../errors.js";
@@ -92,7 +91,7 @@ export function entryOf(
 export function withTested<T extends Entry>(entry: T, at: number, run: ExecutionState): T {
   const fields = run.context.dependencies?.tested.get(at);
   if (fields === undefined) return entry;
-  return { ...STABLE_SHAPE, ...entry, tested: [...new Set([...(entry.tested ?? []), ...fields])] };
+  return { ...entry, tested: [...new Set([...(entry.tested ?? []), ...fields])] };
 }
 
 export function patchProperties(
@@ -133,7 +132,7 @@ export function replaceProperties(
   const patch = new Map([...removals, ...properties]);
   if (!run.context.recordsIntents) patchProperties(entry, patch, run, role);
   else if (patch.size === 0) run.writeSet.annotate(entry, { isReplaced: true });
-  else patchProperties({ ...STABLE_SHAPE, ...entry, isReplaced: true }, patch, run, role);
+  else patchProperties({ ...entry, isReplaced: true }, patch, run, role);
 }
 
 export function changeLabels(
@@ -153,7 +152,7 @@ export function changeLabels(
 export function deleteEntity(entry: Entry, run: ExecutionState): void {
   run.counters["source" in entry ? "relationshipsDeleted" : "nodesDeleted"] += 1;
   const isJoint = run.context.dependencies?.deletesJointly;
-  run.writeSet.delete(isJoint ? { ...STABLE_SHAPE, ...entry, joint: true } : entry);
+  run.writeSet.delete(isJoint ? { ...entry, joint: true } : entry);
   account(run, NOTHING, entry.base?.properties.length);
 }
 

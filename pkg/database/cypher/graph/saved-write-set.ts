@@ -1,7 +1,6 @@
 /** A write set as plain data, which can be sent to another thread. */
 
 import type { JsonValue } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import {
   EdgeValue,
   fromStored,
@@ -39,24 +38,24 @@ export interface SavedWriteSet {
 
 export function saveNode(entry: NodeEntry): SavedNode {
   const { id, labels } = entry.value;
-  return { ...STABLE_SHAPE, ...entry, ...saveValues(entry), value: { id, labels } };
+  return { ...entry, ...saveValues(entry), value: { id, labels } };
 }
 
 export function saveEdge(entry: EdgeEntry): SavedEdge {
   const { id, type, from, to } = entry.value;
-  return { ...STABLE_SHAPE, ...entry, ...saveValues(entry), value: { id, type, from, to } };
+  return { ...entry, ...saveValues(entry), value: { id, type, from, to } };
 }
 
 export function loadNode({ properties, ...saved }: SavedNode): NodeEntry {
   const { id, labels } = saved.value;
   const value = new NodeValue(id, labels, loadMap(properties));
-  return { ...STABLE_SHAPE, ...saved, ...loadValues(saved), value };
+  return { ...saved, ...loadValues(saved), value };
 }
 
 export function loadEdge({ properties, ...saved }: SavedEdge): EdgeEntry {
   const { id, type, from, to } = saved.value;
   const value = new EdgeValue(id, type, from, to, loadMap(properties));
-  return { ...STABLE_SHAPE, ...saved, ...loadValues(saved), value };
+  return { ...saved, ...loadValues(saved), value };
 }
 
 function saveValues({ value, patch, origin }: NodeEntry | EdgeEntry): SavedValues {

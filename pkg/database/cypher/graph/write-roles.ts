@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { ValueMap } from "../../../storage/values/index.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
 
@@ -35,5 +34,5 @@ export function originAfter(origin: MergeOrigin, patch: ValueMap, role: WriteRol
     if (role === "increment" || role === "computed") computed.add(key);
     else computed.delete(key);
   }
-  return { ...STABLE_SHAPE, ...origin, initial, computed };
+  return { ...origin, initial, computed };
 }

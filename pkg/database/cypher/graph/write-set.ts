@@ -1,5 +1,4 @@
 import { compareUtf8 } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { QuerySource } from "../../../storage/graph-source.js";
 import type { ChangePosition, EntityKind, Key } from "../../../storage/keyed-graph.js";
 import {
@@ -329,8 +328,8 @@ export class WriteSet {
   }
 
   annotate(entry: NodeEntry | EdgeEntry, annotations: Annotations): void {
-    if ("source" in entry) this.#writeEdge({ ...STABLE_SHAPE, ...entry, ...annotations });
-    else this.#writeNode({ ...STABLE_SHAPE, ...entry, ...annotations });
+    if ("source" in entry) this.#writeEdge({ ...entry, ...annotations });
+    else this.#writeNode({ ...entry, ...annotations });
   }
 
   /** Does not delete a node's relationships. The caller must ensure that none remain. */
@@ -361,7 +360,7 @@ export class WriteSet {
     if (key === entry.key && base.version === entry.base.version && !isRestored) return;
     const properties = patched(nodeFromStored(base).properties, entry.patch);
     const value = new NodeValue(id, relabeled(base.labels, entry.labels), properties);
-    this.nodes.set(id, { ...STABLE_SHAPE, ...entry, key, base, value });
+    this.nodes.set(id, { ...entry, key, base, value });
   }
 
   #rebaseEdge(entry: EdgeEntry, isRestored: boolean): void {
@@ -374,7 +373,7 @@ export class WriteSet {
     const value = base === undefined ? entry.value : withPatch(edgeFromStored(base), entry.patch);
     const source = this.findNode(value.from) ?? 0;
     const target = this.findNode(value.to) ?? 0;
-    this.edges.set(id, { ...STABLE_SHAPE, ...entry, key, source, target, base, value });
+    this.edges.set(id, { ...entry, key, source, target, base, value });
   }
 
   /** The key of a written entity that the snapshot no longer has. */

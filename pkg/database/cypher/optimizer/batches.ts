@@ -51,7 +51,7 @@ export function inBatches(pipeline: Pipeline, options: BatchOptions, isConsumed 
   });
   if (commits) return { ...pipeline, steps: given };
   const steps: Step[] = [];
-  for (let rest: readonly Step[] = given; rest.length > 0; ) {
+  for (let rest: readonly Step[] = given; rest.length > 0;) {
     const end = rest.findIndex((step) => !canBatch(step));
     const run = rest.slice(0, end < 0 ? rest.length : Math.max(1, end));
     rest = rest.slice(run.length);

@@ -20,8 +20,7 @@ export interface PlanStep {
 
 /** The rows that each step has produced; undefined unless the statement is profiled. */
 export type Profile =
-  | ReadonlyMap<Step, { readonly rows: number; readonly dbHits: number }>
-  | undefined;
+  ReadonlyMap<Step, { readonly rows: number; readonly dbHits: number }> | undefined;
 
 /** Steps that read no input row, except to evaluate their arguments. */
 const LEAVES: ReadonlySet<Step["op"]> = new Set([

@@ -26,7 +26,7 @@ export function matchFinder({
     groupCount === 0 && !contains(root, (node) => node.kind === "repeat" && isNullable(node.body));
   return (text, from, limit) => {
     const matches: Match[] = [];
-    for (let start = from; start <= text.length && matches.length < limit; ) {
+    for (let start = from; start <= text.length && matches.length < limit;) {
       let captures: readonly (string | undefined)[] | undefined;
       if (locator !== undefined) {
         locator.lastIndex = start;

@@ -68,7 +68,6 @@ export function codePointSet(codePoint: number): CharacterSet {
 
 export const ANY_CHARACTER: CharacterSet = String.raw`[\x00-\u{10ffff}]`;
 
-/** Avoids `[^…]`: under the `v` flag, Node.js 20 loses the negation when it unrolls a repetition. */
 export function complement(set: CharacterSet): CharacterSet {
-  return `[${ANY_CHARACTER}--${set}]`;
+  return `[^${set}]`;
 }

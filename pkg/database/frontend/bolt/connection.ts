@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { isError } from "../../../base/built-ins.js";
-import { BoundedQueue, type Deferred, deferred, InvariantViolation } from "../../../base/index.js";
+import { BoundedQueue, InvariantViolation } from "../../../base/index.js";
 import type { RuntimeDeps } from "../../../runtime/index.js";
 import {
   isLargeRequest,
@@ -70,7 +70,7 @@ export class BoltConnection {
   #stalledSinceMs: number | undefined;
   #isClosed = false;
   #revoked: { readonly error: ReplicationError; readonly atMs: number } | undefined;
-  #drain: Deferred | undefined;
+  #drain: PromiseWithResolvers<void> | undefined;
 
   constructor(stream: Duplex, deps: ConnectionDeps) {
     this.#stream = stream;
@@ -335,7 +335,7 @@ export class BoltConnection {
     this.#lastSentMs = this.#deps.clock.monotonicMs();
     if (this.#stream.write(bytes) || this.#isClosed || this.#drain !== undefined) return;
     this.#stalledSinceMs = this.#lastSentMs;
-    this.#drain = deferred();
+    this.#drain = Promise.withResolvers<void>();
   }
 
   #onDrain(): void {

@@ -7,7 +7,6 @@ import { afterEach, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
 import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
 import type { HttpServer } from "../../../admin/http/listener.js";
-import { deferred } from "../../../base/index.js";
 import type { Logger } from "../../../runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
 import type { Service } from "../../service/index.js";
@@ -203,7 +202,7 @@ it("disconnects a stalled listener at eventBytesMax without affecting others", a
 
 it("a client that disconnects during a write causes no server error", async () => {
   await serve({});
-  const ended = deferred();
+  const ended = Promise.withResolvers<void>();
   const write: Service["write"] = (_, { signal } = {}) =>
     new Promise((_resolve, reject) => {
       signal?.addEventListener("abort", () => {

@@ -6,7 +6,6 @@ import type { RouteCall } from "../../../admin/http/route.js";
 import { ANY } from "../../../admin/http/schemas.js";
 import { invalid } from "../../../admin/invalid-field.js";
 import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import {
   fromJson,
   type JsonFormat,
@@ -121,7 +120,6 @@ export function transactionOptions(
   const principal = principalOf(request);
   const readOnly = principal === undefined || mayWrite(principal) ? parsed.readOnly : "role";
   const client = {
-    ...STABLE_SHAPE,
     ...clientOf(request),
     principal,
     isAdmin: principal?.role === "admin",

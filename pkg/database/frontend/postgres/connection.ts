@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import { isError } from "../../../base/built-ins.js";
-import { type Deferred, deferred, InvariantViolation } from "../../../base/index.js";
+import { InvariantViolation } from "../../../base/index.js";
 import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
 import {
   type Authenticator,
@@ -74,8 +74,8 @@ export class PostgresConnection {
   /** Output buffered until the next flush. */
   #output: Uint8Array[] = [];
   #outputBytes = 0;
-  #wakeup: Deferred | undefined;
-  #drain: Deferred | undefined;
+  #wakeup: PromiseWithResolvers<void> | undefined;
+  #drain: PromiseWithResolvers<void> | undefined;
   #stalledSinceMs: number | undefined;
   #unsubscribe: Cancel = () => {};
   #isInTransaction = false;
@@ -412,7 +412,7 @@ export class PostgresConnection {
 
   /** Waits until the client sends data or a notification arrives. */
   async #awaitWakeup(): Promise<void> {
-    this.#wakeup = deferred();
+    this.#wakeup = Promise.withResolvers<void>();
     if (this.#stream.isPaused()) this.#stream.resume();
     await this.#wakeup.promise;
     this.#wakeup = undefined;
@@ -431,7 +431,7 @@ export class PostgresConnection {
       this.#output = [];
       this.#outputBytes = 0;
       if (!this.#stream.write(bytes)) {
-        this.#drain ??= deferred();
+        this.#drain ??= Promise.withResolvers<void>();
         this.#stalledSinceMs = this.#deps.clock.monotonicMs();
       }
     }

@@ -2,7 +2,6 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
 import { bind } from "../../../admin/listeners/bind.js";
 import { type ClientTls, tlsOptions } from "../../../admin/listeners/client-tls.js";
-import { deferred } from "../../../base/index.js";
 import { type Address, type Cancel, delay, type RuntimeDeps } from "../../../runtime/index.js";
 
 /** A protocol connection, as the socket server manages it. */
@@ -95,7 +94,7 @@ export class SocketServer {
 
   async #close(): Promise<void> {
     const { clock, timers, drainMs, connections } = this.#deps;
-    const stopped = deferred();
+    const stopped = Promise.withResolvers<void>();
     this.#server.close(() => stopped.resolve());
     const endMs = clock.monotonicMs() + drainMs;
     while (this.#sockets.size > 0 && clock.monotonicMs() < endMs) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
 import { systemClock } from "../../../runtime/node/index.js";
@@ -27,13 +27,13 @@ function createClause({ labels, edges }: Graph): string {
 }
 
 /** Checks seeded random graphs. The first query of `check` runs before or after the graph's commit. */
-function forGraphs(check: (graph: Graph, prefix: string) => Promise<void>): Promise<void> {
+async function forGraphs(check: (graph: Graph, prefix: string) => Promise<void>): Promise<void> {
   const property = fc.asyncProperty(graphs, fc.boolean(), async (graph, isCommitted) => {
     await rows("MATCH (n) DETACH DELETE n");
     if (isCommitted) await rows(createClause(graph));
     await check(graph, isCommitted ? "" : `${createClause(graph)} WITH 1 AS created `);
   });
-  return fc.assert(property, { seed: 34, numRuns: 20 });
+  return await fc.assert(property, { seed: 34, numRuns: 20 });
 }
 
 describe("path expanders", () => {

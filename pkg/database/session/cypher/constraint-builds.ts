@@ -115,7 +115,7 @@ async function findIncomplete(
   pause: () => Promise<void>,
 ): Promise<string | undefined> {
   const { label, properties, entity } = constraint;
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page: PageRequest = { after, limit: PAGE };
     const found =
       entity === undefined ? source.nodesByLabel(label, page) : source.edges(label, page);

@@ -85,7 +85,7 @@ export function takenIds(writeSet: WriteSet, source: () => QuerySource): TakenId
 function firstIdFrom(stored: string | undefined): number {
   if (stored === undefined) return ID_END;
   let low = ID_FIRST;
-  for (let high = ID_END; low < high; ) {
+  for (let high = ID_END; low < high;) {
     const middle = Math.floor((low + high) / 2);
     if (String(middle) < stored) low = middle + 1;
     else high = middle;

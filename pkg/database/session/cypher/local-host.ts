@@ -1,10 +1,4 @@
-import {
-  type Awaitable,
-  type Deferred,
-  deferred,
-  type QueryMemory,
-  TransientMap,
-} from "../../../base/index.js";
+import { type Awaitable, type QueryMemory, TransientMap } from "../../../base/index.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../../../storage/index.js";
 import {
@@ -51,7 +45,7 @@ export interface LocalHostParts {
   /** Called regularly by a running statement. It may call this host for other transactions. */
   readonly checkpoint?: (() => void) | undefined;
   /** Creates the result of a call that needs further time slices. */
-  readonly deferResult?: (<T>() => Deferred<T>) | undefined;
+  readonly deferResult?: (<T>() => PromiseWithResolvers<T>) | undefined;
 }
 
 /**
@@ -144,7 +138,7 @@ export class LocalHost implements QueryHost {
   }
 
   #call<T>(id: number, call: (transaction: HostedTransaction) => Steps<T>): Awaitable<Answer<T>> {
-    const { timers, deferResult = deferred } = this.#parts;
+    const { timers, deferResult = () => Promise.withResolvers() } = this.#parts;
     return runSteps(this.#answer(id, call), timers, deferResult<Answer<T>>);
   }
 

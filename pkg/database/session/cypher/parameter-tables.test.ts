@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { fromStoredMap, toStored } from "../../../storage/values/index.js";
 import { copyIfStored, fromPlain } from "../../../storage/values/plain.js";
@@ -22,10 +22,10 @@ it("a list has the same value whether or not it crosses threads as a table", () 
   expect(tables).toBe(12);
 });
 
-it("the direct copy of a JavaScript parameter equals its conversion", () => {
+it("the direct copy of a JavaScript parameter equals its conversion", async () => {
   const key = fc.constantFrom("a", "b", "1", "$a", "__proto__");
   const values = fc.anything({ key, withBigInt: true, withDate: true, withMap: true });
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => {
       const copy = copyIfStored(value);
       fc.pre(copy !== undefined);

@@ -54,7 +54,7 @@ export function parametersOf({ parameters, tables }: StatementText): ValueMap {
 
 function rowsOf({ keys, values }: ParameterTable): Value {
   const rows: ValueMap[] = [];
-  for (let at = 0; at < values.length; ) {
+  for (let at = 0; at < values.length;) {
     const row = new Map<string, Value>();
     for (const key of keys) row.set(key, fromStored(values[at++] as JsonValue));
     rows.push(row);

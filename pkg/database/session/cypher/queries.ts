@@ -1,5 +1,4 @@
 import { type JsonObject, type Position, TransientMap } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { type Candidate, takeTurn } from "./inline/candidates.js";
@@ -105,7 +104,7 @@ export class Queries {
   /** Makes the wait for a leader count towards a timeout that covers the whole call. */
   #withCallTime(options: TransactionOptions): TransactionOptions {
     if (!options.timeoutMs || options.timeoutMs !== options.openMsMax) return options;
-    return { ...STABLE_SHAPE, ...options, calledMs: this.#parts.clock.monotonicMs() };
+    return { ...options, calledMs: this.#parts.clock.monotonicMs() };
   }
 
   #inlineFor(options: TransactionOptions): InlineRunner | undefined {

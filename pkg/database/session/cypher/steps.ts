@@ -1,4 +1,4 @@
-import type { Awaitable, Deferred } from "../../../base/index.js";
+import type { Awaitable } from "../../../base/index.js";
 import type { Timers } from "../../../runtime/index.js";
 
 /** A computation that yields a delay in milliseconds whenever it gives up the thread. */
@@ -12,7 +12,7 @@ export type Steps<T> = Generator<number, T, void>;
 export function runSteps<T>(
   steps: Steps<T>,
   timers: Timers,
-  deferResult: () => Deferred<T>,
+  deferResult: () => PromiseWithResolvers<T>,
 ): Awaitable<T> {
   const first = steps.next();
   if (first.done) return first.value;

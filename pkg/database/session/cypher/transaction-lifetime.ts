@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Clock } from "../../../runtime/index.js";
 import { accessError, type ReplicationError } from "../../service/index.js";
 import type { CancelReason, Session, TransactionManager } from "../../txn/index.js";
@@ -65,7 +64,6 @@ export class TransactionLifetime {
       onTerminate: (reason) => stop(reason === "idle" ? this.#idleError() : terminatedByUser()),
     });
     this.session.attributes = {
-      ...STABLE_SHAPE,
       ...(client.connectionId === undefined ? {} : { connectionId: client.connectionId }),
       ...(metadata === undefined ? {} : { metadata: JSON.stringify(metadata) }),
       ...(options.database === "system" ? { database: options.database } : {}),

@@ -5,7 +5,6 @@ import {
   NO_POSITION,
   type Position,
 } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { GENERATED_PREFIX } from "../../../replication/attempt.js";
 import {
   type ReadLevel,
@@ -425,7 +424,7 @@ export class OpenTransaction implements QueryTransaction {
     const mode: WriteMode = { isMultiRegion: this.#deps.isMultiRegion, isFinal: !this.#request };
     let server: ServerInfo | undefined;
     let users: Parameters<QueryHost["run"]>[1]["users"];
-    for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ; ) {
+    for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ;) {
       if (this.#request && this.#statements.length === 0) await this.#request.lookUp(fingerprint);
       if (this.#request?.isCached) return undefined;
       if (this.#request?.isUnfinished) {
@@ -438,11 +437,7 @@ export class OpenTransaction implements QueryTransaction {
       this.#isInHost = true;
       const writeMode = this.#hasLeaderState ? mode : undefined;
       const begun = settled(
-        await host.run(
-          id,
-          { ...STABLE_SHAPE, ...statement, writeMode, activities, server, users },
-          start,
-        ),
+        await host.run(id, { ...statement, writeMode, activities, server, users }, start),
       );
       if (!("needs" in begun)) return begun;
       if (begun.needs === "access") throw this.#denial;

@@ -45,7 +45,7 @@ function search(snapshots: GraphSnapshots): number[] {
   const column = snapshots.open().source.keyed.vectors("node", "v");
   const query = new VectorQuery(toVector(vectors[0]!)!, "cosine");
   const found: number[] = [];
-  for (let from: number | undefined = 0; from !== undefined; ) {
+  for (let from: number | undefined = 0; from !== undefined;) {
     const { scores, next } = column.scan("A", from, query);
     found.push(...scores);
     from = next;

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
@@ -42,7 +41,6 @@ export function toOperations(
     ...nodes.changed.flatMap(({ id, properties, labelsAdded, labelsRemoved }): Operation[] => {
       const entry = writeSet.entries.nodes.get(id);
       const patch = {
-        ...STABLE_SHAPE,
         ...(properties.size === 0 ? {} : { properties: toStoredMap(properties) }),
         ...(labelsAdded.length + labelsRemoved.length > 0
           ? { labels: entry?.value.labels ?? [] }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
 import { openAuthenticated } from "../../../../test/support/sql/bare-connection.js";
 import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Clock, Random, Timers } from "../../../runtime/index.js";
 import { InlineScheduler } from "../inline/inline-scheduler.js";
 import { INLINE_LIMITS } from "../inline/limits.js";
@@ -45,7 +44,7 @@ export class InlineHost extends InlineScheduler {
     const isNew = (this.#shared?.index ?? -1) < minIndex;
     const shared = isNew || this.#shared === undefined ? this.#share() : this.#shared;
     const transaction = { id: shared.id, accepted: 0, history: isNew ? [] : undefined };
-    const response = this.#host.open({ ...STABLE_SHAPE, ...request, transaction });
+    const response = this.#host.open({ ...request, transaction });
     if ("value" in response) shared.index = response.value.snapshot;
     return this.#whole(request, response);
   }

@@ -26,7 +26,7 @@ function follow(reader: SurveyedGraph, schemas: readonly LabelSchema[], now: Pos
   const starts = schemas.map(({ complete }) => complete?.from as number);
   const byLabel = new Map(schemas.map((schema) => [schema.label, schema]));
   let budget = schemas.reduce((sum, { label }) => sum + reader.source.countNodes(label), 0);
-  for (let after = oldest; ; ) {
+  for (let after = oldest; ;) {
     const changes = budget < 0 ? undefined : reader.changesAfter(after);
     if (changes === undefined) return;
     for (const effect of changes.flatMap(({ effects }) => effects)) {

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { RowCommand, RowOverlay } from "../../../storage/index.js";
 import {
@@ -31,7 +30,7 @@ export interface SequenceState extends CounterState {
 
 export function readSequence(rows: Pick<RowOverlay, "row">, sequence: string): SequenceState {
   const { data, version } = rows.row(SEQUENCES, sequence);
-  return { ...STABLE_SHAPE, ...decodeCounter(data), version };
+  return { ...decodeCounter(data), version };
 }
 
 /** `nextval` and `setval` for one execution of a statement, on a worker. */

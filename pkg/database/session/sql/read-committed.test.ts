@@ -36,7 +36,7 @@ async function signedIn() {
 
 function fields(row: Buffer): string {
   const found: string[] = [];
-  for (let at = 2; at < row.length; ) {
+  for (let at = 2; at < row.length;) {
     const size = row.readInt32BE(at);
     found.push(size < 0 ? "null" : row.toString("utf8", at + 4, at + 4 + size));
     at += 4 + Math.max(size, 0);

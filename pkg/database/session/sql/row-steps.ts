@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type {
   RowCommand,
   RowOverlay,
@@ -20,9 +19,7 @@ export function stepsOf({
   const rows = versionGuards.map(
     ({ space, key, version }): RowStep => ({ space, key, if: { version } }),
   );
-  const needed = existenceGuards.map(
-    (row): RowStep => ({ ...STABLE_SHAPE, ...row, if: { exists: true } }),
-  );
+  const needed = existenceGuards.map((row): RowStep => ({ ...row, if: { exists: true } }));
   return { guards: [...rows, ...needed, ...rangeGuards], drop };
 }
 

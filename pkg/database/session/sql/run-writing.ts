@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { STORAGE_LIMITS } from "../../../storage/limits.js";
 import {
   type Cell,
@@ -70,9 +69,7 @@ export function runWriting(
     const tag = `${write.kind === "insert" ? "INSERT 0" : write.kind.toUpperCase()} ${count}`;
     const { returning } = write;
     const returned =
-      returning === null
-        ? []
-        : source.query(returning.sql, { ...STABLE_SHAPE, ...given, rows: `[${rows.join()}]` });
+      returning === null ? [] : source.query(returning.sql, { ...given, rows: `[${rows.join()}]` });
     return { tag, changes: changes.result(), rows: returned };
   } catch (error) {
     if (!(error instanceof SqlError) || !error.code.startsWith(INTEGRITY_VIOLATION)) throw error;

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { RowCommand } from "../../../storage/index.js";
 import { admitSnapshot } from "../../../storage/sqlite/connection-memory.js";
 import {
@@ -129,7 +128,6 @@ export class SqlHost {
       }
       if (!cursor.isSmall) this.#cursors.set(id, { cursor, view: undefined, environment, cancel });
       return {
-        ...STABLE_SHAPE,
         ...summary,
         whole: cursor.isSmall ? cursor.take(0) : undefined,
         command,

@@ -1,5 +1,4 @@
 import type { Position } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { type ReadLevel, type Receipt, ReplicationError } from "../../../replication/index.js";
 import { SqlError } from "../../sql/index.js";
 import {
@@ -278,7 +277,6 @@ export class StatementRun {
       : [];
     if (read.length + conflicts.length === 0) return locks;
     return {
-      ...STABLE_SHAPE,
       ...locks,
       "access share": [...(locks["access share"] ?? []), ...read],
       "row share": [...(locks["row share"] ?? []), ...conflicts],
@@ -486,7 +484,6 @@ export class StatementRun {
     tracksReads: boolean | undefined,
   ): WriteRequest {
     return {
-      ...STABLE_SHAPE,
       ...this.#describeRequest(transaction),
       cursor,
       given,

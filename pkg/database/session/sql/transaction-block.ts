@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { RowCommand } from "../../../storage/index.js";
 import type { SqlError } from "../../sql/index.js";
 import { rowKey } from "../../txn/coordinator/row-footprint.js";
@@ -122,7 +121,7 @@ export class TransactionBlock {
     const isRenewed = !this.#hasSnapshot;
     this.#hasSnapshot = this.fixed !== undefined;
     const history = isNew ? this.#history() : undefined;
-    return { worker, transaction: { ...STABLE_SHAPE, ...this.#ref(), history, isRenewed } };
+    return { worker, transaction: { ...this.#ref(), history, isRenewed } };
   }
 
   #history(): History {

@@ -1,5 +1,4 @@
 import type { QueryMemory } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Clock, Random } from "../../../runtime/index.js";
 import {
   type ConnectionBudgets,
@@ -180,7 +179,7 @@ export class View {
     const names = settings.searchPath.map((name) => (name === "$user" ? user : name));
     const catalog = known.catalog.withSearchPath(names);
     const stamp = `${known.stamp} ${JSON.stringify(catalog.searchPath)} ${settings.style.key}`;
-    this.#known = { ...STABLE_SHAPE, ...known, catalog, stamp };
+    this.#known = { ...known, catalog, stamp };
     return this.#known;
   }
 

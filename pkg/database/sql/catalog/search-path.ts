@@ -4,7 +4,7 @@ const ENTRY = /\s*(?:"((?:[^"]|"")*)"|([^\s,"][^\s,]*))\s*(?:,(?!\s*$)|$)/y;
 export function parseSearchPath(value: string): readonly string[] | undefined {
   const names: string[] = [];
   if (value.trim() === "") return names;
-  for (ENTRY.lastIndex = 0; ENTRY.lastIndex < value.length; ) {
+  for (ENTRY.lastIndex = 0; ENTRY.lastIndex < value.length;) {
     const [entry, quoted, plain = ""] = ENTRY.exec(value) ?? [];
     if (entry === undefined) return undefined;
     names.push(quoted?.replaceAll('""', '"') ?? plain.toLowerCase());

@@ -4,7 +4,6 @@
  * gives a NULL key, so the conjunction has the value of the equality, also under NOT.
  */
 
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { Table } from "./scope.js";
 import { chain, columnRef, infix, list, type Sql, sql } from "./tree.js";
 import type { Typed } from "./typed.js";
@@ -23,7 +22,7 @@ export function withNodeKeys(table: Table, alias: string, nodeIds: KeyedSelect["
   const fields = table.fields.map((field, at) =>
     nodeIds?.includes(at + 1) ? { ...field, nodeKey: columnRef(alias, `k${at + 1}`) } : field,
   );
-  return { ...STABLE_SHAPE, ...table, fields };
+  return { ...table, fields };
 }
 
 const keyOf = (id: Sql): Sql => sql`(SELECT key FROM nodes WHERE id = ${id})`;

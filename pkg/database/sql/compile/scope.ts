@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { Expression, FunctionCall, Name, Ordering, SelectCore } from "../parser/ast.js";
 import type { CastContext } from "./casts.js";
@@ -168,10 +167,7 @@ export class Scope {
     for (let scope: Scope | undefined = this; scope !== undefined; scope = scope.outer) {
       const field = scope.#own(path, position);
       if (field === undefined) continue;
-      scope.#use(
-        { ...STABLE_SHAPE, ...field, name: path.map(({ text }) => text).join(".") },
-        position,
-      );
+      scope.#use({ ...field, name: path.map(({ text }) => text).join(".") }, position);
       const { sql, type, modifiers, nodeKey, origin } = field;
       return { sql, type, ...(modifiers && { modifiers }), nodeKey, origin };
     }

@@ -1,6 +1,5 @@
 /** Compiles the clauses of one SELECT, after its FROM clause. */
 
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { SqlError, syntaxError } from "../errors.js";
 import type { Expression, Ordering, SelectCore, Target } from "../parser/ast.js";
 import type { KeyedSelect } from "./adjacency.js";
@@ -54,7 +53,7 @@ export function compileCore(input: CoreInput): Query {
   scope.groupBy(group.map((key) => key.sql));
   const outputs = core.targets
     .flatMap((target) => outputsOf(target, input, compiledKeys))
-    .map((output, at) => ({ ...STABLE_SHAPE, ...input.coerce(output, at), name: output.name }));
+    .map((output, at) => ({ ...input.coerce(output, at), name: output.name }));
   const having = core.having === null ? [] : [havingOf(core.having, input)];
   const keyOf = (by: Expression): Typed => {
     const at = outputIndex(by, outputs, "ORDER BY");
@@ -107,7 +106,7 @@ function finished(
   );
   const all = withFixedValues(unsorted, shared, nextAlias);
   const block = { ...all, outputs: all.outputs.slice(0, outputs.length) };
-  const clauses = { ...STABLE_SHAPE, ...clausesOf(block), ...limits };
+  const clauses = { ...clausesOf(block), ...limits };
   if (core.distinct === "distinct") return { sql: distinctRows(columns, clauses), columns };
   if (core.distinct !== "all") return { sql: firstOfEach(block.distinctOn, clauses), columns };
   if ((block.order.length > 0 || limits.offset !== undefined) && block.outputs.some(isVolatile))
@@ -163,11 +162,7 @@ function outputsOf(
   if (value.kind !== "all") {
     const { nodeKey, origin, ...output } = groupKeys.get(value) ?? compiler.compile(value, scope);
     const name = alias ?? labelOf(value);
-    return [
-      value.kind === "column"
-        ? { ...STABLE_SHAPE, ...output, nodeKey, origin, name }
-        : { ...STABLE_SHAPE, ...output, name },
-    ];
+    return [value.kind === "column" ? { ...output, nodeKey, origin, name } : { ...output, name }];
   }
   if (scope.tables.length === 0 && value.of.length === 0)
     throw syntaxError("SELECT * with no tables specified is not valid", value.position);

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import type { AccessRecorder } from "../access/statement-access.js";
 import { SqlError, unsupported } from "../errors.js";
 import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
@@ -186,7 +185,7 @@ function compileTable(
   const { oid, onExpand } = relation;
   if (source.alias?.columns.length) onExpand?.();
   const columns = relation.columns.map(
-    (one, at): Column => (oid ? { ...STABLE_SHAPE, ...one, origin: [oid, at + 1] } : one),
+    (one, at): Column => (oid ? { ...one, origin: [oid, at + 1] } : one),
   );
   if (relation.view !== undefined) {
     const table = tableOf(source.alias, unqualifiedName(relation), columns, alias, source.position);
@@ -204,7 +203,6 @@ function compileTable(
   const keyed = withNodeKeys(own, alias, relation.nodeIds);
   const fields = [...keyed.fields.map(withPadding), ...systemFields(relation, alias)];
   const table = {
-    ...STABLE_SHAPE,
     ...own,
     fields,
     stored,
@@ -214,7 +212,7 @@ function compileTable(
   const filters = new Map([
     [table, relation.table ? parts.recorder.occurrence(relation.table, table) : []],
   ]);
-  return { ...STABLE_SHAPE, ...single(sql`(${stored.query})`, alias, table), isWatched, filters };
+  return { ...single(sql`(${stored.query})`, alias, table), isWatched, filters };
 }
 
 function withPadding(field: Field): Field {
@@ -309,7 +307,6 @@ function tableOf(
       position,
     });
   const fields = columns.map((column, at) => ({
-    ...STABLE_SHAPE,
     ...columnOf(names[shown.indexOf(column)] ?? column.name, column),
     type: column.type === "unknown" ? ("text" as const) : column.type,
     sql: columnRef(sqlName, `c${at + 1}`),

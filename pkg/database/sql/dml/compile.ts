@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { AccessRecorder } from "../access/statement-access.js";
 import { identifier } from "../catalog/deparse.js";
 import type { CastContext } from "../compile/casts.js";
@@ -265,7 +264,6 @@ class WriteCompiler {
         const { with: named, isRecursive } = rows;
         parts.push(
           this.#compile({
-            ...STABLE_SHAPE,
             ...valuesOf(part, body.position),
             with: named,
             isRecursive,
@@ -296,7 +294,7 @@ class WriteCompiler {
     position: number,
   ): SelectCore {
     const targets = values.map((value) => ({ value, alias: null }));
-    return { ...STABLE_SHAPE, ...CORE, targets, from, where, position };
+    return { ...CORE, targets, from, where, position };
   }
 
   #updateOrDelete({
@@ -371,7 +369,7 @@ class WriteCompiler {
     const { position } = into;
     const from = [relation(GIVEN, this.#name, position)];
     const targets: readonly Target[] = returning;
-    const core: SelectCore = { ...STABLE_SHAPE, ...CORE, targets, from, where: null, position };
+    const core: SelectCore = { ...CORE, targets, from, where: null, position };
     const hasOthers = "from" in rest && rest.from.length > 0;
     const star = targets.find(({ value }) => value.kind === "all" && value.of.length === 0);
     if (hasOthers && star !== undefined)
@@ -395,7 +393,6 @@ export function defaultOf(own: TableColumn, position: number): Expression {
   if (own.sequence !== undefined) {
     const text: Expression = { kind: "text", value: own.sequence, position };
     const of: Expression = {
-      ...STABLE_SHAPE,
       ...CALL,
       name: "nextval",
       arguments: [text],

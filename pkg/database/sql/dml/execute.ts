@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { SqlError } from "../errors.js";
 import { rowBytes } from "../statement-memory.js";
 import {
@@ -170,7 +169,7 @@ class DmlExecutor {
     // The lock comes first: it is held even if the condition fails or the update is rejected.
     changes.lockRow(this.#table.keyspace, key);
     const rows = { old: `[${encodeRow(old)}]`, rows: `[${encodeRow(row)}]` };
-    const [cells] = source.query(conflict.update, { ...STABLE_SHAPE, ...given, ...rows });
+    const [cells] = source.query(conflict.update, { ...given, ...rows });
     if (cells === undefined) return undefined;
     const result = this.#set(old, conflict.assignedColumns, cells);
     this.#check([result]);

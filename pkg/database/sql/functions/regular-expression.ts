@@ -52,7 +52,7 @@ export class RegularExpression {
       throw unsupported("Extracting a match with back references and alternatives");
     const matcher = new PosixMatcher(this.#regex, text, watch);
     const matches: Match[] = [];
-    for (let at = from; matches.length < countMax && at <= text.length; ) {
+    for (let at = from; matches.length < countMax && at <= text.length;) {
       const [found] = this.#firstMatches(text, at, 1, watch);
       if (found === undefined) break;
       const match = matcher.matchAt(found.start);

@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { civilOf, dayOfWeek, dayOfYear, daysOf, weekOf } from "../../../storage/values/index.js";
 import { SqlError } from "../errors.js";
 import {
@@ -155,7 +154,7 @@ export function formatTimestamp(micros: bigint, template: string, zone?: TimeZon
   const { days, ofDay } = splitMicros(micros + BigInt(offset) * SECOND);
   const abbreviation = () => zone?.abbreviationAt(instant) ?? "";
   const others = { isInterval: false, days, dayOfYear: dayOfYear(days), offset, abbreviation };
-  return format({ ...STABLE_SHAPE, ...civilOf(days), ...clockOf(ofDay), ...others }, template);
+  return format({ ...civilOf(days), ...clockOf(ofDay), ...others }, template);
 }
 
 export function formatInterval(
@@ -167,5 +166,5 @@ export function formatInterval(
   // The ISO and Julian patterns treat the fields as a date, in which month 0 is the last December.
   const first = daysOf(month > 0 ? year : year - 1, month > 0 ? month : month + 12, 1);
   const others = { isInterval: true, days: first + days - 1, offset: 0, abbreviation: () => "" };
-  return format({ ...STABLE_SHAPE, ...civil, ...clockOf(micros), ...others }, template);
+  return format({ ...civil, ...clockOf(micros), ...others }, template);
 }

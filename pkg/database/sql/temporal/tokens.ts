@@ -75,7 +75,7 @@ function tokenAt(text: string, at: number, isKeyword: (word: string) => boolean)
 export function tokenize(input: string, isKeyword: (word: string) => boolean): readonly Token[] {
   const text = input.toLowerCase();
   const tokens: Token[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     at += (matchAt(IGNORED, text, at) as string).length;
     if (at === text.length) return tokens;
     const token = tokenAt(text, at, isKeyword);

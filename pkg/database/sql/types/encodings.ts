@@ -28,7 +28,7 @@ function withoutNul(bytes: Buffer): Buffer {
 }
 
 function firstInvalidSequence(bytes: Buffer): Buffer {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const lead = bytes[at] as number;
     const size = lead < 0xc0 || lead > 0xf7 ? 1 : lead < 0xe0 ? 2 : lead < 0xf0 ? 3 : 4;
     if (lead >= 0x80 && !isUtf8(bytes.subarray(at, at + size)))

@@ -102,7 +102,7 @@ class JsonReader {
 
   #skipString(): void {
     const text = this.#text;
-    for (let isEscaped = true; isEscaped; ) {
+    for (let isEscaped = true; isEscaped;) {
       this.#at = text.indexOf('"', this.#at + 1);
       if (this.#at < 0) throw invalidJson(text);
       let before = this.#at - 1;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { numericKey, shownNumeric } from "../tables/stored-numeric.js";
 import { fromBinary, toBinary } from "./binary.js";
@@ -38,14 +38,14 @@ function rounded(dividend: bigint, divisor: bigint): bigint {
 }
 
 describe("numeric", () => {
-  it("keeps every digit and the scale in the text and binary formats", () => {
+  it("keeps every digit and the scale in the text and binary formats", async () => {
     const context = {} as TextContext;
     const check = fc.property(value, (one) => {
       const cell = cellOf(one);
       expect(numericText(cell)).toBe(textOf(one));
       expect(fromBinary(toBinary(cell, "numeric", context), "numeric", context)).toBe(cell);
     });
-    fc.assert(check, RUNS);
+    await fc.assert(check, RUNS);
   });
 
   it.each([
@@ -58,13 +58,13 @@ describe("numeric", () => {
     expect(toBinary(parseNumeric(text), "numeric", {} as TextContext).toString("hex")).toBe(hex);
   });
 
-  it("sorts as text, without its trailing spaces, in the order of the values", () => {
+  it("sorts as text, without its trailing spaces, in the order of the values", async () => {
     const check = fc.property(value, value, (a, b) => {
       const [x, y] = [cellOf(a).trimEnd(), cellOf(b).trimEnd()];
       const [p, q] = [atScale(a, 25), atScale(b, 25)];
       expect([x < y, x === y, numericKey(x) === numericKey(y)]).toEqual([p < q, p === q, p === q]);
     });
-    fc.assert(check, RUNS);
+    await fc.assert(check, RUNS);
     const ascending = [
       "-inf",
       "-1e131071",
@@ -79,7 +79,7 @@ describe("numeric", () => {
     expect(ascending.map(parseNumeric).sort()).toEqual(ascending.map(parseNumeric));
   });
 
-  it("computes as integer arithmetic on the scaled values does", () => {
+  it("computes as integer arithmetic on the scaled values does", async () => {
     const check = fc.property(value, value, fc.nat(25), (a, b, digits) => {
       const [x, y] = [toNumeric(cellOf(a)), toNumeric(cellOf(b))];
       const scale = Math.max(a.scale, b.scale);
@@ -96,15 +96,15 @@ describe("numeric", () => {
         cellOf({ units: rounded(p * 10n ** BigInt(result), q), scale: result }),
       );
     });
-    fc.assert(check, RUNS);
+    await fc.assert(check, RUNS);
   });
 
-  it("gives a short fraction the key that released versions give it", () => {
+  it("gives a short fraction the key that released versions give it", async () => {
     const fractions = fc.double({ noNaN: true }).map((one) => Number(one.toPrecision(15)));
     const check = fc.property(fractions, (double) => {
       fc.pre(Number.isFinite(double) && (!Number.isInteger(double) || Math.abs(double) >= 1e21));
       expect(numericKey(shownNumeric(double, 0))).toBe(String(double));
     });
-    fc.assert(check, RUNS);
+    await fc.assert(check, RUNS);
   });
 });

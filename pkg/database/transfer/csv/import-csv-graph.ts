@@ -58,7 +58,7 @@ function unifyTypes(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
           pools.set(name, [...(pools.get(name) ?? []), column]);
       }
   // A file with two labels is in two pools, so one change can require another.
-  for (let isChanged = true; isChanged; ) {
+  for (let isChanged = true; isChanged;) {
     isChanged = false;
     for (const [name, pool] of pools) {
       const type = commonType(pool);

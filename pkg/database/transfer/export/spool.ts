@@ -15,7 +15,7 @@ export class Spool {
     const buffer = Buffer.allocUnsafe(256 * 1024);
     const decoder = new StringDecoder("utf8");
     let pending = "";
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const count = readSync(this.#file.descriptor, buffer, 0, buffer.length, position);
       if (count === 0) return;
       position += count;

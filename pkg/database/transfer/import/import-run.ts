@@ -21,8 +21,7 @@ export interface TransferDeps {
 
 /** An offline import writes a new store, which is discarded if the import fails. */
 export type ImportDeps =
-  | TransferDeps
-  | (Omit<TransferDeps, "database"> & { readonly offline: GraphWriter });
+  TransferDeps | (Omit<TransferDeps, "database"> & { readonly offline: GraphWriter });
 
 const noEntities = (): EntityCounts => ({
   created: 0,

@@ -29,7 +29,7 @@ class Lexer {
    * @returns each part without its comments, and the position of a semicolon that ends it
    */
   *parts(line: string): Generator<readonly [code: string, semicolonAt?: number]> {
-    for (let at = 0; at < line.length; ) {
+    for (let at = 0; at < line.length;) {
       const before = this.state;
       const tokens = TOKENS[before];
       tokens.lastIndex = at;

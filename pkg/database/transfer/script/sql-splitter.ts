@@ -34,7 +34,7 @@ export class SqlStatementSplitter {
     if (!this.isOpen) this.clear();
     const statements: SqlStatement[] = [];
     let from = 0;
-    for (let at = 0; at < line.length; ) {
+    for (let at = 0; at < line.length;) {
       const tokens = this.#end ?? BEGINS;
       tokens.lastIndex = at;
       const found = tokens.exec(line);

@@ -28,9 +28,7 @@ export interface RowUnit extends Located {
 
 /** The unit in which the progress of an import into tables is counted. */
 export type SqlUnit =
-  | StatementUnit
-  | RowUnit
-  | (Located & { readonly kind: "bad"; readonly reason: string });
+  StatementUnit | RowUnit | (Located & { readonly kind: "bad"; readonly reason: string });
 
 export const isGenerated = (unit: SqlUnit): boolean =>
   unit.kind === "statement" && unit.isGenerated === true;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { TXN_LIMITS } from "../limits.js";
 import type { LockMode } from "../locks/lock-modes.js";
@@ -53,7 +53,7 @@ function trace(steps: readonly Step[], padding: number): unknown[] {
   return events;
 }
 
-it("TX-1 TX-5 a commit whose locks are deferred conflicts like any other", () => {
+it("TX-1 TX-5 a commit whose locks are deferred conflicts like any other", async () => {
   const step = fc.record<Step>({
     op: fc.constantFrom(
       "commit",
@@ -71,7 +71,7 @@ it("TX-1 TX-5 a commit whose locks are deferred conflicts like any other", () =>
     mode: fc.constantFrom("access share", "exclusive", "access exclusive"),
     age: fc.constantFrom(0, 0, 0, 1, 2),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 8, maxLength: 16 }), (steps) => {
       expect(trace(steps, TXN_LIMITS.deferredLocksMin)).toEqual(trace(steps, 0));
     }),

@@ -1,5 +1,4 @@
 import type { JsonValue } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../../replication/index.js";
 import type { Clock } from "../../../runtime/index.js";
@@ -156,7 +155,7 @@ export class LeaderGate implements WriteGate {
         admission.finish(outcomeOf(result));
         write.onResult(result);
       };
-      return { ...STABLE_SHAPE, ...write, onResult };
+      return { ...write, onResult };
     }
     return this.#refuse(write, admission.verdict, admission.after);
   }

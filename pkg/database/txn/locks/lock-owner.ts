@@ -1,4 +1,4 @@
-import { deferred, type Position } from "../../../base/index.js";
+import type { Position } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/index.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
 import { TransactionError } from "../errors.js";
@@ -123,7 +123,7 @@ export class LockOwner implements LeaseHolder {
   }
 
   async #pause(ms: number): Promise<void> {
-    const elapsed = deferred<CoordinatorResponse>();
+    const elapsed = Promise.withResolvers<CoordinatorResponse>();
     const cancel = this.#deps.timers.after(ms, () => elapsed.resolve({ kind: "done" }));
     await this.#interruptibly(elapsed.promise).finally(cancel);
   }

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { VECTORS } from "../../../../test/support/codec-vectors.js";
 import { type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
@@ -135,8 +135,8 @@ const message: fc.Arbitrary<HaMessage> = fc.oneof(
 );
 
 describe("hot standby messages", () => {
-  it("every message round-trips through a frame", () => {
-    fc.assert(
+  it("every message round-trips through a frame", async () => {
+    await fc.assert(
       fc.property(message, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));
       }),
@@ -153,7 +153,7 @@ describe("hot standby messages", () => {
     return { ...body, entries };
   }
 
-  it("HW-2 fields are in NornicDB's order, followed by the extensions", () => {
+  it("HW-2 fields are in NornicDB's order, followed by the extensions", async () => {
     const shapes: readonly [HaMessage["kind"], RegExp][] = [
       [
         "heartbeat",
@@ -174,7 +174,7 @@ describe("hot standby messages", () => {
       ["promote_response", /^\{"t":12,"p":\{"Ready":(true|false),"x":/],
     ];
     const seen = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(message, (body) => {
         const shape = shapes.find(([kind]) => kind === body.kind)?.[1];
         if (shape === undefined) return;
@@ -186,9 +186,9 @@ describe("hot standby messages", () => {
     expect(seen.size).toBe(shapes.length);
   });
 
-  it("HW-3 any field value is either decoded or refused with the field's name", () => {
+  it("HW-3 any field value is either decoded or refused with the field's name", async () => {
     const junk = fc.constantFrom<PeerPayload>(null, -1, 0.5, "", "x", true, [], [1], {}, 2 ** 53);
-    fc.assert(
+    await fc.assert(
       fc.property(message, junk, fc.nat(), (body, value, at) => {
         const given = cross(toPeerMessage(body, SENDER));
         const broken = { type: given.type, payload: replaced(given.payload, value, at) };

@@ -39,7 +39,7 @@ export async function* differingRange(
   pin: string,
   { after: start, upTo }: KeyRange,
 ): AsyncGenerator<MergePage> {
-  for (let after = start; after !== upTo; ) {
+  for (let after = start; after !== upTo;) {
     const page = await access.remote(source, { kind: "texts", range: { after, upTo }, pin });
     yield* differences(access, { after, upTo: page.upTo }, page.entities);
     after = page.upTo;
@@ -52,7 +52,7 @@ export async function* closedPages(
   source: RegionId,
   pin: string,
 ): AsyncGenerator<MergePage> {
-  for (let offset = 0; ; ) {
+  for (let offset = 0; ;) {
     const closed = await access.remote(source, { kind: "closed", offset, pin });
     if (closed.length === 0) return;
     yield { entities: [], closed };
@@ -66,7 +66,7 @@ async function* differences(
   source: readonly EntityText[],
 ): AsyncGenerator<MergePage> {
   const wanted = new Map(source.filter(([, text]) => text !== null));
-  for (let after = start; after !== upTo; ) {
+  for (let after = start; after !== upTo;) {
     const page = await access.local({ kind: "texts", range: { after, upTo }, pin: null });
     const surplus = page.entities.filter(([key]) => !wanted.has(key));
     if (surplus.length > 0) yield { entities: surplus.map(([key]) => [key, null]), closed: [] };

@@ -52,7 +52,7 @@ export async function readDelta(
   const pages: DeltaPage[] = [];
   let count = 0;
   let chars = 0;
-  for (let after = start; after !== upTo && pages.length < deltaPagesMax; ) {
+  for (let after = start; after !== upTo && pages.length < deltaPagesMax;) {
     const page = await access.local({ kind: "hashes", range: { after, upTo }, pin, have });
     const sent = page.entities.filter(isSent);
     count += sent.length;
@@ -76,7 +76,7 @@ export async function* deltaPages(
   have: VectorPairs,
 ): AsyncGenerator<MergePage> {
   for (const { after: start, upTo } of KEY_RANGES) {
-    for (let after = start; after !== upTo; ) {
+    for (let after = start; after !== upTo;) {
       const window = await readWindow(access, { after, upTo }, source.have);
       yield* compareWindow(access, source, have, window);
       after = window.upTo;
@@ -123,7 +123,7 @@ async function* compareWindow(
   { after: start, upTo, entities }: Window,
 ): AsyncGenerator<MergePage> {
   const rest = [...entities];
-  for (let after = start; after !== upTo; ) {
+  for (let after = start; after !== upTo;) {
     const keys = rest.filter(({ isCovered }) => !isCovered).map(({ key }) => key);
     const query: DeltaQuery = { kind: "texts", range: { after, upTo }, pin, delta: { have, keys } };
     const { pages } = (await access.remote(region, query)) as unknown as DeltaResult;

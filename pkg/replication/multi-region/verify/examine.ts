@@ -34,7 +34,7 @@ export async function examine(
   const findings: Finding[] = [];
   const undecided: string[] = [];
   let bytes = 0;
-  for (let done = 0; done < keys.length; ) {
+  for (let done = 0; done < keys.length;) {
     const own = await access.local({ kind: "details", keys: keys.slice(done) });
     const query = { kind: "details", keys: own.entities.map(({ key }) => key) } as const;
     const other = await readCaughtUp(access, region, own);

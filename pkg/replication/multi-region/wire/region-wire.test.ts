@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { MessageType, type PeerPayload } from "../../ports/index.js";
@@ -52,8 +52,8 @@ function crossed(payload: PeerPayload): PeerPayload {
   return JSON.parse(JSON.stringify(payload));
 }
 
-test("MR-42 requests and responses round-trip", () => {
-  fc.assert(
+test("MR-42 requests and responses round-trip", async () => {
+  await fc.assert(
     fc.property(messages, answers, (message, answer) => {
       const frame = toChangesFrame(message);
       expect(frame.type).toBe(MessageType.regionChanges);

@@ -62,7 +62,7 @@ function start(disk: Disk, overrides: Partial<RaftOptions> = {}) {
     },
   ];
   let state: RaftState = core.initial;
-  for (let ticks = 0; ticks < 3 * DEFAULT_TICKS.electionTicks; ) {
+  for (let ticks = 0; ticks < 3 * DEFAULT_TICKS.electionTicks;) {
     const next = queued.shift();
     if (next === undefined) ticks += 1;
     const step = core.step(state, next ?? { kind: "tick" });

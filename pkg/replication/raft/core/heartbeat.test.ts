@@ -57,7 +57,7 @@ function leaderWithShortLog(): RaftMessage[] {
       ],
     },
   ];
-  for (let ticks = 0; ticks < 1_000 && state.role !== "leader"; ) {
+  for (let ticks = 0; ticks < 1_000 && state.role !== "leader";) {
     const next = queued.shift();
     if (next === undefined) ticks += 1;
     input(next ?? { kind: "tick" });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
 import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.js";
@@ -195,8 +195,8 @@ function refusedField(read: () => unknown): string | undefined {
 }
 
 describe("raft message encoding", () => {
-  it("round-trips every message, with byte-identical payloads", () => {
-    fc.assert(
+  it("round-trips every message, with byte-identical payloads", async () => {
+    await fc.assert(
       fc.property(anyMessage, (body) => {
         expect(plain(roundTrip(body))).toEqual(plain(body));
       }),
@@ -259,9 +259,9 @@ describe("raft message validation", () => {
   const read = (type: number, payload: PeerPayload) => toRaftMessage(SELF.id, { type, payload });
   const samples = () => fc.sample(anyMessage, { seed: 7, numRuns: 300 });
 
-  it("RW-4 rejects a missing or mistyped field and names it (FC-138)", () => {
+  it("RW-4 rejects a missing or mistyped field and names it (FC-138)", async () => {
     const optional = /^(conflict_index|conflict_term|leader_addr|entries|lease|x)$/;
-    for (const body of samples()) {
+    for (const body of await samples()) {
       const { type, payload } = toPeerMessage(body, SELF);
       for (const name of Object.keys(payload as object)) {
         if (optional.test(name)) continue;
@@ -278,8 +278,8 @@ describe("raft message validation", () => {
     }
   });
 
-  it("RW-4 validates extension fields in the same way", () => {
-    for (const body of samples()) {
+  it("RW-4 validates extension fields in the same way", async () => {
+    for (const body of await samples()) {
       const { type, payload } = toPeerMessage(body, SELF);
       const { x } = payload as { x?: { [key: string]: PeerPayload } };
       if (x === undefined) continue;
@@ -294,7 +294,7 @@ describe("raft message validation", () => {
     }
   });
 
-  it("RW-4 decodes any payload or rejects it with INVALID (FC-137)", () => {
+  it("RW-4 decodes any payload or rejects it with INVALID (FC-137)", async () => {
     const types = Array.from({ length: 256 }, (_, type) => type).filter(isRaftType);
     expect(types).toEqual([1, 2, 3, 4, 26, 27, 38, 39, 40, 42]);
     const names = fc.constantFrom(
@@ -327,7 +327,7 @@ describe("raft message validation", () => {
         fc.dictionary(names, tie("tree"), { maxKeys: 9 }),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...types), tree, (type, payload) => {
         refusedField(() => read(type, payload as PeerPayload));
       }),
@@ -343,8 +343,8 @@ describe("raft message validation", () => {
     expect(field).toBe("vote_response.x.refusal");
   });
 
-  it("RW-5 rejects a message that names another sender (FC-143)", () => {
-    for (const body of samples()) {
+  it("RW-5 rejects a message that names another sender (FC-143)", async () => {
+    for (const body of await samples()) {
       const message = toPeerMessage(body, SELF);
       if (!/append|heartbeat|vote/.test(body.kind)) continue;
       const field = refusedField(() => toRaftMessage("n2" as NodeId, message));

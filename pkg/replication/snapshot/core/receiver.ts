@@ -71,7 +71,7 @@ function drop(state: ReceiverState, reason: Refusal | "expired"): ReceiverStep {
 
 function onRecovered(state: ReceiverState, input: InputOf<"recovered">): ReceiverStep {
   const { offer, chunks, isComplete } = input;
-  const term = state.term > offer.term ? state.term : offer.term;
+  const term = Math.max(state.term, offer.term);
   const transfer = { ...newTransfer(offer), written: chunks, durable: chunks };
   if (!isComplete) return { state: { ...state, term, transfer }, effects: [] };
   const installing = { ...transfer, phase: "installing" } as const;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { LogIndex, Term } from "../../../base/index.js";
 import type { Effect, Input as SharedInput } from "../../core/effects.js";
@@ -242,8 +242,8 @@ class ModelDriver {
 }
 
 describe("standalone core: any order of events", () => {
-  it("SA-1 SA-7 invariants hold and every write gets exactly one response", () => {
-    fc.assert(
+  it("SA-1 SA-7 invariants hold and every write gets exactly one response", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 8 }), { maxLength: 80 }), (actions) => {
         const driver = new ModelDriver();
         for (const action of actions) driver.act(action);

@@ -1,4 +1,3 @@
-import { type Deferred, deferred } from "../../../base/index.js";
 import { GENERATED_PREFIX } from "../../../replication/attempt.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Cancel, Timers } from "../../../runtime/index.js";
@@ -75,7 +74,7 @@ export class DriverLink {
   readonly #deps: LinkDeps;
   readonly #handles = new Map<number, Handle>();
   /** The calls that wait for a connection. */
-  readonly #waiting = new Set<Deferred<void>>();
+  readonly #waiting = new Set<PromiseWithResolvers<void>>();
   #phase: Phase;
   /** Why the last attempt has failed, if waiting would not help. */
   #refusal: { readonly error: unknown } | undefined;
@@ -149,7 +148,7 @@ export class DriverLink {
 
   async #connection(): Promise<NodeConnection> {
     const { timers, absence } = this.#deps;
-    let woken = deferred();
+    let woken = Promise.withResolvers<void>();
     let isLate = false;
     let cancel: Cancel | undefined;
     try {
@@ -164,7 +163,7 @@ export class DriverLink {
           isLate = true;
           woken.resolve();
         });
-        woken = deferred();
+        woken = Promise.withResolvers<void>();
         this.#waiting.add(woken);
         await woken.promise;
         this.#waiting.delete(woken);

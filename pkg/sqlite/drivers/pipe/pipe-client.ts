@@ -23,7 +23,7 @@ export class PipeClient {
   /** @returns false if the server has closed its end, and has not received the frame */
   send(frame: Buffer): boolean {
     try {
-      for (let sent = 0; sent < frame.length && !this.isBroken; )
+      for (let sent = 0; sent < frame.length && !this.isBroken;)
         sent += writeSync(this.#requests, frame, sent);
     } catch {
       this.isBroken = true;

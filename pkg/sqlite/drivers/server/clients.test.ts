@@ -1,13 +1,14 @@
 import { expect, it } from "vitest";
 import { VirtualTime } from "../../../../test/support/index.js";
-import { deferred } from "../../../base/index.js";
 import { LocalClients } from "./clients.js";
 
 function openClient() {
   const time = new VirtualTime();
   const creations = [];
   const closed = [];
-  const pipes = { create: () => creations[creations.push(deferred()) - 1].promise };
+  const pipes = {
+    create: () => creations[creations.push(Promise.withResolvers<void>()) - 1].promise,
+  };
   const serverDeps = () => ({ connectionDeps: { clock: time, timers: time }, pipes });
   const client = new LocalClients({ timers: time, serverDeps }).add({}, {});
   const finish = async (at: number) => {

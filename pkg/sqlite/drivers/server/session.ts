@@ -1,4 +1,3 @@
-import { deferred } from "../../../base/index.js";
 import { isDiskRefusal } from "../../../replication/core/disk-conditions.js";
 import type { ConnectionOptions, ConnectionResult } from "../../api/connection.js";
 import { fromRejection, sqliteCodeOf } from "../../errors.js";
@@ -120,7 +119,7 @@ export class DriverSession implements LockHolder {
   }
 
   async #respond(run: () => Promise<ConnectionResult>): Promise<SessionResponse> {
-    const ended = deferred();
+    const ended = Promise.withResolvers<void>();
     this.#lastCall = ended.promise;
     this.#idleSinceMs = undefined;
     this.#hasBarrier = false;

@@ -1,4 +1,3 @@
-import { deferred } from "../../../base/index.js";
 import type { RuntimeDeps } from "../../../runtime/index.js";
 import { SqliteError } from "../../errors.js";
 import { yieldWaitMs } from "../../format/gate-protocol.js";
@@ -52,7 +51,7 @@ export class ThreadLock {
         this.#waiters.delete(waiter);
         throw new SqliteError("SQLITE_BUSY", "database is locked");
       }
-      const woken = deferred();
+      const woken = Promise.withResolvers<void>();
       waiter.wake = woken.resolve;
       await woken.promise.finally(timers.after(DRIVER_LIMITS.pollMs, woken.resolve));
     }

@@ -1,7 +1,6 @@
 /** SQLite cannot commit a part of a transaction, so the next group forms while one is in flight. */
 
 import { invariant } from "../../../base/index.js";
-import { STABLE_SHAPE } from "../../../base/stable-shape.js";
 import { decodeEnvelope } from "../../../replication/command-envelope.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { WriteResult } from "../../../replication/mode/tickets.js";
@@ -26,7 +25,6 @@ export function toQueued(
   state.arrivals += 1;
   if (claim?.files === "awaited") state.awaitedFilesMs = nowMs;
   return {
-    ...STABLE_SHAPE,
     ...claim,
     write,
     batch,

@@ -1,5 +1,4 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { type Deferred, deferred } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import type { Clock } from "../../../runtime/index.js";
 import { processPort } from "../../../threads/process-port.js";
@@ -11,7 +10,7 @@ import type { ReadProfile } from "./read-profile.js";
 
 export interface Query {
   readonly request: ReadRequest;
-  readonly response: Deferred<unknown>;
+  readonly response: PromiseWithResolvers<unknown>;
   /** Defined for a SELECT outside a transaction. */
   readonly profile: ReadProfile | undefined;
   isAbandoned(): boolean;
@@ -41,7 +40,7 @@ export class ReaderProcess {
   readonly #calls: Remote<ReaderCalls>;
   readonly #onChange: OnChange;
   readonly #clock: Clock;
-  readonly #exited = deferred();
+  readonly #exited = Promise.withResolvers<void>();
 
   constructor({ file, program, clock, heapMib }: ReaderProcessDeps, onChange: OnChange) {
     this.#clock = clock;

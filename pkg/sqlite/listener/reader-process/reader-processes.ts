@@ -1,4 +1,3 @@
-import { deferred } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import type { Cancel, Timers } from "../../../runtime/index.js";
 import { SqliteError } from "../../errors.js";
@@ -69,7 +68,7 @@ export class ReaderProcesses implements Readers {
     this.#lastId += 1;
     const id = this.#lastId;
     const send = <T>(request: ReadRequest, profile?: ReadProfile): Promise<T> => {
-      const response = deferred<unknown>();
+      const response = Promise.withResolvers<unknown>();
       this.#waiting.add({ request, response, profile, isAbandoned });
       this.#dispatch();
       return response.promise as Promise<T>;

@@ -169,7 +169,7 @@ export function readRegionOperation(envelope: Envelope, level: number): RegionOp
 /** One string of all lines would be a large object, for which V8 maps new memory. */
 function linesOf(data: Buffer): string[] {
   const lines: string[] = [];
-  for (let start = 0; start <= data.length; ) {
+  for (let start = 0; start <= data.length;) {
     const found = data.indexOf("\n", start + DECODED_BYTES);
     const end = found < 0 ? data.length : found;
     for (const line of data.toString("utf8", start, end).split("\n")) lines.push(line);

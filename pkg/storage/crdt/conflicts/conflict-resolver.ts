@@ -27,10 +27,7 @@ export type Resolver = (place: {
  * visible until an operator resolves the conflict.
  */
 export type Strategy =
-  | "last_write_wins"
-  | "first_write_wins"
-  | "manual"
-  | { readonly resolve: Resolver };
+  "last_write_wins" | "first_write_wins" | "manual" | { readonly resolve: Resolver };
 
 /** The merged value of an entity, as readers see it. */
 export interface Image {

@@ -136,7 +136,7 @@ export class ViolationMarks {
   }
 
   #reviewAll(): void {
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const keys = this.#deps.store.markedKeys(Mark.violating, after, PAGE);
       for (const key of keys) if (isNodeKey(key) || isEdgeKey(key)) this.#review(key);
       after = keys.at(-1);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseRegionId, type RegionId } from "../../../base/index.js";
 import { CLOCK_START, COUNTER_MAX, compareHlc, formatHlc, observe, parseHlc, tick } from "./hlc.js";
@@ -10,8 +10,8 @@ const timestamps = fc.record({
   origin: fc.constantFrom("1", "eu", "us", "us-2").map(region),
 });
 
-test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110)", () => {
-  fc.assert(
+test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110)", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(5)), (walls) => {
       let clock = CLOCK_START;
       for (const wallMs of walls) {
@@ -26,8 +26,8 @@ test("MR-1 the clock is strictly monotonic, regardless of the wall clock (FC-110
   expect(tick({ ms: 7, counter: COUNTER_MAX }, 3)).toEqual({ ms: 8, counter: 0 });
 });
 
-test("MR-2 the region breaks ties, and formatted timestamps sort the same and round-trip (FC-109)", () => {
-  fc.assert(
+test("MR-2 the region breaks ties, and formatted timestamps sort the same and round-trip (FC-109)", async () => {
+  await fc.assert(
     fc.property(timestamps, timestamps, (a, b) => {
       const order = Math.sign(compareHlc(a, b));
       expect(order + Math.sign(compareHlc(b, a))).toBe(0);

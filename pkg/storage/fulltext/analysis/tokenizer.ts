@@ -67,7 +67,7 @@ const EMOJI = new RegExp(
 );
 
 export function tokenize(text: string, onToken: OnToken): void {
-  for (let start = 0; start < text.length; ) {
+  for (let start = 0; start < text.length;) {
     const codePoint = text.codePointAt(start) as number;
     const next = start + (codePoint > 0xffff ? 2 : 1);
     const flags = C.classify(codePoint);
@@ -90,7 +90,7 @@ export function tokenize(text: string, onToken: OnToken): void {
 /** The end of the longest word; `start` if there is none. */
 function endOfWord(text: string, start: number, limit: number): number {
   let end = start;
-  for (let at = start, state = START; at < limit; ) {
+  for (let at = start, state = START; at < limit;) {
     const codePoint = text.codePointAt(at) as number;
     at += codePoint > 0xffff ? 2 : 1;
     state = NEXT[(state << 4) | (C.classify(codePoint) & C.CLASS_MASK)] as number;

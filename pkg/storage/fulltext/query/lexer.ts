@@ -85,7 +85,7 @@ export function syntaxError(problem: string, at: number): SearchSyntaxError {
 export function lex(text: string): readonly Token[] {
   const tokens: Token[] = [];
   let rules = RULES;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     let kind: TokenKind | "space" | undefined;
     let end = at;
     for (const [candidate, pattern] of rules) {

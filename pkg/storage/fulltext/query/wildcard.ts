@@ -29,7 +29,7 @@ function matches(parts: readonly Part[], term: string): boolean {
   let next = 0;
   let star = -1;
   let starEnd = 0;
-  for (let at = 0; at < term.length; ) {
+  for (let at = 0; at < term.length;) {
     const part = parts[next];
     if (part === ANY_STRING) {
       star = next++;

@@ -39,7 +39,7 @@ export function merge(left: Matches, right: Matches, join: Join, budget: Budget)
   if (right.length === 0 && join.left) return left;
   if (left.length === 0 && join.right) return right;
   const merged = new Matches(left.length + (join.right ? right.length : 0), budget);
-  for (let i = 0, j = 0; i < left.length || j < right.length; ) {
+  for (let i = 0, j = 0; i < left.length || j < right.length;) {
     const one = i < left.length ? (left.keys[i] as number) : Infinity;
     const other = j < right.length ? (right.keys[j] as number) : Infinity;
     const score =

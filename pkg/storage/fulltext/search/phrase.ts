@@ -68,7 +68,7 @@ export class PhraseMatcher {
   }
 
   #exactFrequency(): number {
-    for (let frequency = 0, start = -Infinity; ; ) {
+    for (let frequency = 0, start = -Infinity; ;) {
       this.#budget.step(this.#slots.length);
       const wanted = start;
       for (const slot of this.#slots) {
@@ -91,7 +91,7 @@ export class PhraseMatcher {
       if (!slot.advance(slot.twins.indexOf(slot))) return 0;
       this.#end = Math.max(this.#end, slot.start);
     }
-    for (let frequency = 0; ; ) {
+    for (let frequency = 0; ;) {
       const first = this.#leftmost(undefined);
       const second = this.#leftmost(first).start;
       let width = this.#end - first.start;
@@ -113,7 +113,7 @@ export class PhraseMatcher {
 
   /** Two slots cannot use the same occurrence, so a slot pushes its later twins ahead of it. */
   #advance(first: Slot): boolean {
-    for (let slot: Slot | undefined = first; slot !== undefined; ) {
+    for (let slot: Slot | undefined = first; slot !== undefined;) {
       this.#budget.step(slot.twins.length);
       if (!slot.advance()) return false;
       this.#end = Math.max(this.#end, slot.start);

@@ -90,7 +90,7 @@ export class StoredPostings implements PostingsSource {
     const sql = `SELECT max(row), group_concat(iif(length > 0 OR @isAll, row, NULL))
       FROM (SELECT * FROM ${this.#tables.fields} WHERE row > @after ORDER BY row LIMIT ${PAGE_ROWS})`;
     const isAll = Number(field === undefined);
-    for (let after = 0; ; ) {
+    for (let after = 0; ;) {
       const page = guardRead(() => this.#prepare(sql).raw().get({ after, isAll }));
       const [last, rows] = page as [number | null, string | null];
       if (last === null || last <= after) return;
@@ -102,7 +102,7 @@ export class StoredPostings implements PostingsSource {
   }
 
   *unindexed(): Iterable<readonly DocumentTexts[]> {
-    for (let after = this.#state.indexedTo; after !== null; ) {
+    for (let after = this.#state.indexedTo; after !== null;) {
       const page = { after, limit: PAGE_DOCUMENTS };
       const { documents, last } = guardRead(() =>
         scanDocuments(this.#prepare, this.#definition, page, "throw"),
@@ -114,7 +114,7 @@ export class StoredPostings implements PostingsSource {
 
   /** @param occurrences - a rowid for each occurrence of one token */
   #append(occurrences: readonly number[], { keys, frequencies, norms }: Postings): void {
-    for (let at = 0; at < occurrences.length; ) {
+    for (let at = 0; at < occurrences.length;) {
       const first = at;
       const row = occurrences[at++] as number;
       while (at < occurrences.length && occurrences[at] === row) at += 1;

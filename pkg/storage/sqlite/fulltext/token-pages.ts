@@ -17,7 +17,7 @@ export type TokenRow = readonly [token: string, postings: number, ...more: unkno
  * @param statement - takes the two bounds, and returns a row per token in ascending order
  */
 export function* tokenPages(statement: Statement, range: TermRange): Iterable<readonly TokenRow[]> {
-  for (let { from } = range; ; ) {
+  for (let { from } = range; ;) {
     const rows: TokenRow[] = [];
     let size = 0;
     for (const row of statement.raw().iterate(from, range.to) as Iterable<TokenRow>) {

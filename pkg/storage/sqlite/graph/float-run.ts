@@ -23,7 +23,7 @@ export class FloatRunFinder {
   find(blob: Uint8Array): FloatRun | undefined {
     const view = new DataView(blob.buffer, blob.byteOffset, blob.length);
     let depth = 0;
-    for (let segment = 1; segment < blob.length; ) {
+    for (let segment = 1; segment < blob.length;) {
       const floatsAt = segment + HEADER_BYTES + view.getUint32(segment, true);
       const width = blob[segment + 6] === 4 ? 4 : 8;
       const end = floatsAt + view.getUint16(segment + 4, true) * width;

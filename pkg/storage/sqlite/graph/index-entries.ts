@@ -368,7 +368,7 @@ export class IndexEntries implements BackgroundWork {
   #ids(): readonly number[] {
     const next = this.#prepared("SELECT min(index_id) FROM index_entries WHERE index_id > ?");
     const ids: number[] = [];
-    for (let last: number | null = Number.MIN_SAFE_INTEGER; ; ) {
+    for (let last: number | null = Number.MIN_SAFE_INTEGER; ;) {
       last = next.pluck().get(last) as number | null;
       if (last === null) return ids;
       ids.push(last);

@@ -121,7 +121,7 @@ abstract class KeyedRecords<Row, Found extends Entity> implements RecordSource<F
   visit(from: Key, to: Key, visitor: Visitor): boolean {
     const text = unlessCorrupt(() => this.#range.get(from, to) as string | null);
     if (text === undefined) return false;
-    for (let at = 0; text !== null && at < text.length; ) {
+    for (let at = 0; text !== null && at < text.length;) {
       const keyEnd = text.indexOf(SEPARATOR, at);
       const hashEnd = text.indexOf(SEPARATOR, keyEnd + 1);
       const end = text.indexOf(SEPARATOR, hashEnd + 1);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { Entries } from "../../../../test/contract/entries.js";
 import { NO_POSITION } from "../../../base/index.js";
@@ -14,7 +14,7 @@ import { propertiesText, SEAL_BYTES, storedProperties } from "./stored-propertie
 
 const doubles = (length: number) => Array.from({ length }, (_, at) => Math.sin(at + 1));
 
-test("every text survives encoding", () => {
+test("every text survives encoding", async () => {
   const float = fc.oneof(
     { arbitrary: fc.double({ min: -1e3, max: 1e3, noNaN: true }), weight: 30 },
     { arbitrary: fc.float({ noNaN: true, noDefaultInfinity: true }), weight: 1 },
@@ -23,7 +23,7 @@ test("every text survives encoding", () => {
   const quotedList = list.map((floats) => `é[${floats.map((one) => one.toFixed(12))}]`);
   const properties = fc.dictionary(fc.string(), fc.oneof(list, quotedList, fc.string()));
   let packed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(properties, (value) => {
       const text = canonicalText(value);
       const stored = storedProperties(text);

@@ -68,7 +68,7 @@ export function segmentsOf(bytes: Buffer): readonly Segment[] | undefined {
   const start = bytes[0] === SEALED_MARKER ? SEAL_BYTES : 0;
   if (bytes[start] !== MARKER) return undefined;
   const segments: Segment[] = [];
-  for (let at = start + 1; at < bytes.length; ) {
+  for (let at = start + 1; at < bytes.length;) {
     if (at + HEADER_BYTES > bytes.length) return undefined;
     const floatsAt = at + HEADER_BYTES + bytes.readUInt32LE(at);
     const width = bytes[at + 6] === 4 ? 4 : 8;

@@ -1,5 +1,5 @@
 import { createRequire } from "node:module";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { anyStorable } from "../../../../test/support/values.js";
 import {
@@ -45,8 +45,8 @@ function throughDriver(bytes: Buffer): Buffer {
 }
 
 describe("PackStream", () => {
-  it("every value round-trips in each version's format", () => {
-    fc.assert(
+  it("every value round-trips in each version's format", async () => {
+    await fc.assert(
       fc.property(anyStorable, fc.boolean(), (value, utc) => {
         const unpacker = new Unpacker(pack(value, { elementIds: true, utc }));
         expect(unpacker.unpack()).toEqual(value);
@@ -55,9 +55,9 @@ describe("PackStream", () => {
     );
   });
 
-  it("the official driver decodes every value, and encodes it to the same length", () => {
+  it("the official driver decodes every value, and encodes it to the same length", async () => {
     const isSafeInObjects = (value: Value) => !storedText(value).includes("__proto__");
-    fc.assert(
+    await fc.assert(
       fc.property(anyStorable.filter(isSafeInObjects), (value) => {
         const ours = pack(value);
         const theirs = throughDriver(ours);
@@ -100,9 +100,9 @@ describe("PackStream", () => {
 });
 
 describe("untrusted input", () => {
-  it("refuses arbitrary malformed bytes", () => {
+  it("refuses arbitrary malformed bytes", async () => {
     const flips = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyStorable, flips, fc.nat(), (value, changes, cut) => {
         const bytes = pack([value, value]);
         for (const [at, byte] of changes) bytes[at % bytes.length] = byte;

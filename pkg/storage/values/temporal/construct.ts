@@ -270,6 +270,7 @@ function durationFromFields(fields: ValueMap): DurationValue {
     return { unit, size: fraction(value) };
   });
   const scale = parts.reduce(
+    // biome-ignore lint/complexity/useMathMinMax: Math.max throws for a bigint
     (most, { size }) => (size.denominator > most ? size.denominator : most),
     1n,
   );

@@ -5,7 +5,7 @@
  * License, Version 2.0. They are rewritten here as calls of the value functions.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { anyDuration, anyInstant, anyLocalDateTime } from "../../../../test/support/values.js";
 import {
@@ -44,8 +44,8 @@ const make = (kind: Temporal["kind"], from: Value | Fields) =>
 const text = (value: unknown) => String(value);
 
 describe("the calendar", () => {
-  it("counts days like Date does, and weeks like ISO 8601", () => {
-    fc.assert(
+  it("counts days like Date does, and weeks like ISO 8601", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: -90_000_000, max: 90_000_000 }), (days) => {
         const date = new Date(days * 86_400_000);
         const { year, month, day } = civilOf(days);
@@ -64,8 +64,8 @@ describe("the calendar", () => {
 });
 
 describe("parsing", () => {
-  it("TE-2 every temporal value round-trips through its string form", () => {
-    fc.assert(
+  it("TE-2 every temporal value round-trips through its string form", async () => {
+    await fc.assert(
       fc.property(fc.oneof(anyInstant, anyDuration), (value) => {
         expect(fromStored(toStored(value))).toEqual(value);
       }),
@@ -223,8 +223,8 @@ describe("arithmetic", () => {
     );
   });
 
-  it("a + duration.between(a, b) equals b", () => {
-    fc.assert(
+  it("a + duration.between(a, b) equals b", async () => {
+    await fc.assert(
       fc.property(anyLocalDateTime, anyLocalDateTime, (from, to) => {
         for (const unit of ["between", "inSeconds"] as const)
           expect(add(from, durationBetween(unit, from, to))).toEqual(to);

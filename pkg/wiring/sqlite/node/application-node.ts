@@ -3,7 +3,7 @@
 import { mkdirSync } from "node:fs";
 import type { Socket } from "node:net";
 import path from "node:path";
-import { deferred, once } from "../../../base/index.js";
+import { once } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
 import { localSocket, pipeDirectory } from "../../../data-dir/layout.js";
 import { reportApplication } from "../../../replication/client/application-status.js";
@@ -57,7 +57,7 @@ export function hostApplicationNode(
 ): Promise<HostedNode> {
   const { config, logger, warnings } = settings;
   const definition = { ...settings.definition, isSupervised: options.isSupervised };
-  const hosted = deferred<HostedNode>();
+  const hosted = Promise.withResolvers<HostedNode>();
   const localAdmin = new LocalAdmin(logger);
   // The socket must be gone before the directory's lock is, or its removal could hit the next one.
   const beforeUnlock = new Set<() => void>();

@@ -1,6 +1,6 @@
 import path from "node:path";
 import type { Worker } from "node:worker_threads";
-import { type Deferred, deferred, once } from "../../../base/index.js";
+import { once } from "../../../base/index.js";
 import type { Config } from "../../../config/index.js";
 import { sqliteFile } from "../../../data-dir/layout.js";
 import type { Logger } from "../../../runtime/index.js";
@@ -47,8 +47,8 @@ export async function openInWorker(
     await exited;
   };
   const opened = listen(worker, client, options);
-  const isNeeded = deferred();
-  let initialized: Deferred<void> | undefined = deferred();
+  const isNeeded = Promise.withResolvers<void>();
+  let initialized: PromiseWithResolvers<void> | undefined = Promise.withResolvers<void>();
   serveFunctions(own, transactions, () => {
     isNeeded.resolve();
     return initialized?.promise;
@@ -96,7 +96,7 @@ async function listen(
   client: NodeClient,
   { metrics }: NodeArguments,
 ): Promise<void> {
-  const opened = deferred<Response>();
+  const opened = Promise.withResolvers<Response>();
   const record = recorderOf(metrics ?? noMetrics);
   const seen = new Set<string>();
   client.onOther = (message) => {

@@ -154,7 +154,7 @@ function compileIsReused(
       const edge = keyAt(batch, used.edge.slot, at, run) as Key;
       // Variables of different clauses may hold the same relationship, which was counted only once.
       for (const slot of earlier) if (keyAt(batch, slot, at, run) === edge) return false;
-      for (neighbors.start(node, first === node ? second : first); neighbors.next(); ) {
+      for (neighbors.start(node, first === node ? second : first); neighbors.next();) {
         if (neighbors.edge !== edge) continue;
         row[near] = node;
         row[relationship.edge.slot] = edge;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { toMatches } from "./regular-expression.js";
 
@@ -24,7 +24,7 @@ describe("regular expressions", () => {
     },
   );
 
-  it("CY-39 watched or not, the answer is the same", () => {
+  it("CY-39 watched or not, the answer is the same", async () => {
     const part = fc.constantFrom(
       "a",
       "b",
@@ -40,7 +40,7 @@ describe("regular expressions", () => {
     const repeat = fc.constantFrom("", "", "*", "+", "?", "{1,2}", "+?");
     const patterns = fc.array(fc.tuple(part, repeat), { maxLength: 5 });
     const texts = fc.string({ unit: fc.constantFrom("a", "b", "."), maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(patterns, texts, (parts, text) => {
         const pattern = parts.map(([one, times]) => (one === "|" ? one : one + times)).join("");
         const whole = new RegExp(`^(?:${pattern})$`).test(text);

@@ -86,7 +86,7 @@ function* addRelationships(targets: Targets, run: ExecutionState): Pauses {
   const neighbors = new Neighbors(run.writeSet, ALL_RELATIONSHIPS);
   for (const node of targets.keys.node) {
     if (run.isDue()) yield PAUSE;
-    for (neighbors.start(node); neighbors.next(); ) {
+    for (neighbors.start(node); neighbors.next();) {
       targets.add("edge", neighbors.edge);
       if (run.isDue()) yield PAUSE;
     }

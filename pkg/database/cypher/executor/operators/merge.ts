@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../../base/stable-shape.js";
 import type { Key } from "../../../../storage/keyed-graph.js";
 import { runtimeError } from "../../errors.js";
 import type { EdgeEntry, MergeOrigin, NodeEntry } from "../../graph/entries.js";
@@ -60,7 +59,7 @@ function recordOrigins({ entities }: StepOf<"merge">, run: ExecutionState): void
   for (const creation of entities) {
     const entry = createdEntry(creation, run);
     const isUndirected = creation.kind === "edge" && creation.isUndirected;
-    const origin = { ...STABLE_SHAPE, ...UNWRITTEN, pattern: entry.value.properties, isUndirected };
+    const origin = { ...UNWRITTEN, pattern: entry.value.properties, isUndirected };
     run.writeSet.annotate(entry, { origin });
   }
 }
@@ -77,7 +76,7 @@ function recordBranch({ entities, branching }: StepOf<"merge">, run: ExecutionSt
   const first = entries[0] as NodeEntry | EdgeEntry;
   const once = branching === "once" || undefined;
   run.writeSet.annotate(first, {
-    origin: { ...STABLE_SHAPE, ...(first.origin as MergeOrigin), onCreate, once },
+    origin: { ...(first.origin as MergeOrigin), onCreate, once },
   });
 }
 

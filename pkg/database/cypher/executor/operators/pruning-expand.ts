@@ -108,7 +108,7 @@ function* breadthFirst(
   for (let at = 0; at < nodes.length && (distances[at] as number) < max; at += 1) {
     const node = nodes[at] as Key;
     const distance = (distances[at] as number) + 1;
-    for (neighbors.start(node); neighbors.next(); ) {
+    for (neighbors.start(node); neighbors.next();) {
       const { edge, end } = neighbors;
       if (run.isDue()) yield PAUSE;
       if (allows !== undefined && !allows(neighbors, isForward, run)) continue;

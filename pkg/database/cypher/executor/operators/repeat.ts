@@ -25,7 +25,7 @@ export function compileRepeat(
     const path: Round[] = [];
     const used = new Set<Key>();
     const open: ReturnType<Rounds>[] = [];
-    for (let end: Key | undefined = row[near] as Key; end !== undefined || open.length > 0; ) {
+    for (let end: Key | undefined = row[near] as Key; end !== undefined || open.length > 0;) {
       if (run.isDue()) yield PAUSE;
       if (end !== undefined) {
         if (path.length >= range.min && (!isInto || end === row[far])) {

@@ -51,7 +51,7 @@ export function compileShortestPath(
       if (frontier.length === 0) break;
       side.frontier = [];
       for (const node of frontier) {
-        for (neighbors.start(node); neighbors.next(); ) {
+        for (neighbors.start(node); neighbors.next();) {
           const { end } = neighbors;
           if (run.isDue()) yield PAUSE;
           if (parents.has(end) || allows?.(neighbors, side === forward, run) === false) continue;

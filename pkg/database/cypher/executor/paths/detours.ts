@@ -36,7 +36,7 @@ export class Detours {
     const used = edgesBack(prefix);
     if (prefix.distance === this.#range.min) return yield* this.#complete(prefix, used, wanted);
     const neighbors = this.#neighbors(this.#isForward);
-    for (neighbors.start(prefix.node); wanted.size > 0 && neighbors.next(); ) {
+    for (neighbors.start(prefix.node); wanted.size > 0 && neighbors.next();) {
       if (this.#run.isDue()) yield null;
       if (this.#admits(neighbors, this.#isForward, used))
         yield* this.from(extended(prefix, neighbors.edge, neighbors.end), wanted);
@@ -85,7 +85,7 @@ export class Detours {
     for (const link of reached.values()) {
       if (link.distance >= distanceMax) return;
       this.#run.memory.check(6 * KEY_BYTES * reached.size);
-      for (neighbors.start(link.node); neighbors.next(); ) {
+      for (neighbors.start(link.node); neighbors.next();) {
         const { edge, end } = neighbors;
         const isNew = !reached.has(end) && this.#admits(neighbors, isForward, used);
         const next = isNew ? extended(link, edge, end) : null;

@@ -34,7 +34,7 @@ export function compileRounds(
   const [allows, test] = [compileHopTest(part, c), c.test(predicates)];
   return function* (node, isForward, run) {
     const neighbors = new Neighbors(run.writeSet, adjacencyOf(part, isForward));
-    for (neighbors.start(node); neighbors.next(); ) {
+    for (neighbors.start(node); neighbors.next();) {
       const { edge, end } = neighbors;
       if (run.isDue()) yield null;
       if (predicates.length > 0) run.row[part.edge.slot] = edge;

@@ -1,5 +1,4 @@
 import { expect, it } from "vitest";
-import { deferred } from "../../../../base/index.js";
 import { RequestHistory } from "./request-history.js";
 import type { Body } from "./result-body.js";
 
@@ -13,7 +12,7 @@ const request = (requestId: string | undefined, more = {}) => ({
 
 it("HT-42 a retry waits for the first attempt, and shares its error", async () => {
   const history = new RequestHistory("begin");
-  const attempt = deferred<Body>();
+  const attempt = Promise.withResolvers<Body>();
   const first = history.record(request("a"), attempt.promise);
   const retry = history.responseTo(request("a"));
   attempt.reject(new Error("the statement failed"));

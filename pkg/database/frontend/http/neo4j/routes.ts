@@ -5,7 +5,6 @@ import { sendVerbatim } from "../../../../admin/http/response.js";
 import { addRoute, type Route, type RouteCall } from "../../../../admin/http/route.js";
 import { ANY, object } from "../../../../admin/http/schemas.js";
 import { invalid } from "../../../../admin/invalid-field.js";
-import { STABLE_SHAPE } from "../../../../base/stable-shape.js";
 import { ValueError, type ValueMap } from "../../../../storage/values/index.js";
 import type { ReplicationError } from "../../../service/index.js";
 import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
@@ -64,7 +63,7 @@ export function addNeo4jRoutes(app: FastifyInstance, context: HttpContext, queri
     const data = await dataOf(context, shapeOf(call), handler).catch((error: unknown) => {
       throw handler.withOutcome(error);
     });
-    return { ...STABLE_SHAPE, ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
+    return { ...data, bookmarks: [context.service.bookmark(handler.bookmark)] };
   });
   add("POST", "/tx", "Begin an explicit transaction", (call, parsed) =>
     transactions.begin(call, parsed, shapeOf(call)),
@@ -132,7 +131,6 @@ async function respond(
   try {
     const database = databaseOf(call);
     const { data, ...rest } = await handler(call, {
-      ...STABLE_SHAPE,
       ...parseRequest(call, isOptional),
       database,
     });

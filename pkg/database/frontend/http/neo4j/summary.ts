@@ -1,4 +1,3 @@
-import { STABLE_SHAPE } from "../../../../base/stable-shape.js";
 import { type Notice, type Summary, toNotification } from "../../../session/index.js";
 
 type PlanStep = NonNullable<Summary["plan"]>;
@@ -7,7 +6,6 @@ type PlanStep = NonNullable<Summary["plan"]>;
 export function summaryFields({ counters, notices, plan, mode }: Summary, hasCounters: boolean) {
   const planName = mode === "profile" ? "profiledQueryPlan" : "queryPlan";
   return {
-    ...STABLE_SHAPE,
     ...(hasCounters ? { counters: countersOf(counters) } : {}),
     ...(notices.length > 0 ? { notifications: notices.map(notificationOf) } : {}),
     ...(plan === undefined ? {} : { [planName]: planOf(plan) }),

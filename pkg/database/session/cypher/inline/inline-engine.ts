@@ -4,7 +4,6 @@ import {
   partOfBudget,
   type QueryMemory,
 } from "../../../../base/index.js";
-import { STABLE_SHAPE } from "../../../../base/stable-shape.js";
 import type { Clock } from "../../../../runtime/index.js";
 import { LOW_LATENCY_TUNING } from "../../../../storage/cache/read-cache.js";
 import { GraphSnapshots } from "../../../../storage/sqlite/graph/graph-snapshots.js";
@@ -149,7 +148,7 @@ export class InlineEngine {
   #resuming(start: TransactionStart, state: InlineState | undefined): TransactionStart {
     if (state === undefined) return start;
     const resumed = { saved: state.saved, isRestored: state.generation !== this.generation };
-    return { ...STABLE_SHAPE, ...start, resumed };
+    return { ...start, resumed };
   }
 }
 

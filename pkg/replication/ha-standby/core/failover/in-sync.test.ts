@@ -32,7 +32,7 @@ function alone(policy: HaOptions["policy"], syncMode: SyncMode, ticks: number) {
   ];
   const notes: string[] = [];
   let state: HaState = core.initial;
-  for (let passed = 0; passed < ticks; ) {
+  for (let passed = 0; passed < ticks;) {
     const next = queue.shift();
     if (next === undefined) passed += 1;
     const step = core.step(state, next ?? { kind: "tick" });

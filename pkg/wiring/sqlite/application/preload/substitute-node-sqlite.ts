@@ -9,12 +9,12 @@ import { substitutes } from "./substitute-drivers.js";
 
 /** Replaces the exports of the built-in module, for `require`, `import` and `getBuiltinModule`. */
 export function substituteNodeSqlite(): void {
-  const exports = loadSilently();
+  const exports = process.getBuiltinModule("node:sqlite") as unknown as NodeSqlite | undefined;
   if (exports === undefined) return;
-  const guarded = guardBuiltIn(exports.DatabaseSync);
+  const guarded = guardBuiltIn(exports.Database);
   const entries = Object.entries(exports).map(([name, value]) => [
     name,
-    value === exports.DatabaseSync ? guarded : value,
+    value === exports.Database ? guarded : value,
   ]);
   const real: NodeSqlite = Object.fromEntries(entries);
   let replicator: Replicator | undefined;
@@ -24,15 +24,4 @@ export function substituteNodeSqlite(): void {
   };
   Object.assign(exports, nodeSqliteExports(real, replicatorOf));
   syncBuiltinESMExports();
-}
-
-/** Some versions warn that the module is experimental, which concerns only a program that uses it. */
-function loadSilently(): NodeSqlite | undefined {
-  const { emitWarning } = process;
-  process.emitWarning = () => {};
-  try {
-    return process.getBuiltinModule("node:sqlite") as NodeSqlite | undefined;
-  } finally {
-    process.emitWarning = emitWarning;
-  }
 }
