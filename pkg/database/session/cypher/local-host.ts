@@ -1,3 +1,6 @@
+// The published declarations need no `lib` setting of the application.
+/// <reference lib="es2024.promise" preserve="true" />
+
 import { type Awaitable, type QueryMemory, TransientMap } from "../../../base/index.js";
 import type { Clock, Timers } from "../../../runtime/index.js";
 import type { GraphSnapshots, SchemaDefinition } from "../../../storage/index.js";
