@@ -64,9 +64,9 @@ describe("export, then import", () => {
         fc.double(),
         fc.uint8Array(),
       );
-      const values = fc
-        .sample(value, { seed: 7, numRuns: 400 })
-        .filter((one) => one !== null && !JSON.stringify(one).includes("__proto__"));
+      const values = (await fc.sample(value, { seed: 7, numRuns: 400 })).filter(
+        (one) => one !== null && !JSON.stringify(one).includes("__proto__"),
+      );
       await node.graph.write(
         values.map((one, at) => ({ op: "put_node", id: `n${at}`, properties: { value: one } })),
       );
