@@ -1,12 +1,5 @@
-import {
-  type Generated,
-  Kysely,
-  type Migration,
-  Migrator,
-  NO_MIGRATIONS,
-  PostgresDialect,
-  sql,
-} from "kysely";
+import { type Generated, Kysely, PostgresDialect, sql } from "kysely";
+import { type Migration, Migrator, NO_MIGRATIONS } from "kysely/migration";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";

@@ -214,7 +214,7 @@ it("lets a close end a transaction that has returned rows", async () => {
 it.each(["exec", "run"])("ends the guard after a rebuild with libsql's %s", async (method) => {
   const { remote, local } = await prepare("http");
   const driver = new Libsql(String(db.hranaUrl));
-  for (const sql of [
+  const rebuild = [
     OFF,
     "BEGIN",
     ...COPY.split(";"),
@@ -222,11 +222,13 @@ it.each(["exec", "run"])("ends the guard after a rebuild with libsql's %s", asyn
     "ALTER TABLE n RENAME TO p",
     "COMMIT",
     ON,
-  ]) {
+  ];
+  for (const sql of rebuild) {
     if (method === "exec") driver.exec(sql);
     else driver.prepare(sql).run();
-    await local.execute(sql);
   }
+  // The client of a file ends a transaction that a call leaves open.
+  await local.executeMultiple(rebuild.join(";"));
   expect(await contentOf(remote)).toEqual(await contentOf(local));
   await remote.execute("DELETE FROM p");
 });

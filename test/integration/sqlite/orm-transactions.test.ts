@@ -2,6 +2,7 @@ import Database from "better-sqlite3";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as kysely from "kysely";
+import { Migrator } from "kysely/migration";
 import { expect, it } from "vitest";
 import { systemRandom } from "../../../pkg/runtime/node/random.js";
 import { systemTimers } from "../../../pkg/runtime/node/time.js";
@@ -70,7 +71,7 @@ async function useKysely(dialect: kysely.Dialect, migrators: number): Promise<un
       await kysely.sql.raw(sql).execute(db);
   };
   const provider = { getMigrations: async () => ({ rebuild: { up } }) };
-  const migrate = () => new kysely.Migrator({ db: orm, provider }).migrateToLatest();
+  const migrate = () => new Migrator({ db: orm, provider }).migrateToLatest();
   const migrated = await Promise.all(Array.from({ length: migrators }, migrate));
   const orphan = orm.transaction().execute((one) => one.insertInto("c").values({ p: 9 }).execute());
   return [

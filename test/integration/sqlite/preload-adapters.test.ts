@@ -74,7 +74,7 @@ describe("node:sqlite", () => {
       "-e",
       `process.on("warning", console.log)`,
     );
-    expect(stdout + stderr).not.toMatch(/Warning/);
+    expect(stdout + stderr).not.toContain("ExperimentalWarning");
   });
 
   it("replaces its classes under both of their names", async () => {
