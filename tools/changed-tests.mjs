@@ -36,7 +36,7 @@ const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ ope
 const SHARED = [
   "cmd/testing/launcher/",
   ...under("tools", "run.mjs bundle.mjs common-js.mjs load-on-demand.mjs native-sources.mjs"),
-  ...under("tools", "precompile/ programs.mjs sqlite-binary.mjs"),
+  ...under("tools", "precompile/ programs.mjs"),
 ];
 
 /**

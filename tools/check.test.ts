@@ -167,7 +167,7 @@ it("a check ends with the skips of all steps by reason, and fails on one without
   const command = "test --silent";
   const steps = [
     { name: "one", command, flags: ["one.test"] },
-    { name: "two", command, flags: ["two.test", "-t", "^e [12]"], filterReason: "too long" },
+    { name: "two", command, flags: ["two.test", "-t", "^e > [12]"], filterReason: "too long" },
   ];
   const root = testDirectory();
   const close = vi.fn();

@@ -16,7 +16,7 @@ function skipReasonOf(test) {
   const declared = test.result().note ?? scopes.map((one) => one.meta().skipReason).find(Boolean);
   if (declared) return declared;
   const names = scopes.slice(0, -1).map(({ name }) => name);
-  if (test.project.globalConfig.testNamePattern?.test(names.reverse().join(" ")) === false)
+  if (test.project.globalConfig.testNamePattern?.test(names.reverse().join(" > ")) === false)
     return NOT_SELECTED;
   return scopes.slice(1).some((suite) => suite.errors().length > 0) ? "a hook failed" : NO_REASON;
 }

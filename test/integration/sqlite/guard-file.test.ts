@@ -171,7 +171,7 @@ it.for([
       "hooks.mjs": `import { readFileSync } from "node:fs";
       export async function load(url, context, next) {
         const loaded = await next(url, context);
-        // On Node.js 24, this package cannot find an addon if a loader supplies its source.
+        // This package cannot find an addon if a loader supplies its source.
         if (url.endsWith("/bindings.js")) return loaded;
         return loaded.format === "commonjs" ? { ...loaded, source: readFileSync(new URL(url)) } : loaded;
       }`,
