@@ -36,7 +36,7 @@ ${forwarderOf("register")}} else {
   const { dlopen } = process;
   process.dlopen = (module, file, ...flags) => {
     if (!/sqlite/i.test(file.split("node_modules").pop())) return dlopen.call(process, module, file, ...flags);
-    throw new Error("nornic-replication cannot replace the SQLite driver, because it needs Node.js 26 or later, without --no-require-module; this is " + process.version);
+    throw new Error("nornic-replication cannot replace the SQLite driver, because it needs Node.js 26.1 or later, without --no-require-module; this is " + process.version);
   };
 }
 `;

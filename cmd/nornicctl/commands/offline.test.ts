@@ -475,7 +475,8 @@ describe("doctor", () => {
 
   it("detects an old Node version, a low open file limit and a clock that went back", async () => {
     expect(checkNodeVersion("25.9.0").status).toBe("fail");
-    expect(checkNodeVersion("26.0.0").status).toBe("ok");
+    expect(checkNodeVersion("26.0.0").status).toBe("fail");
+    expect(checkNodeVersion("26.1.0").status).toBe("ok");
     expect(checkNodeVersion("100.0.0").status).toBe("ok");
     expect(checkOpenFiles("Max open files            1024                 4096 files").status).toBe(
       "warn",

@@ -3,7 +3,7 @@ import { totalmem } from "node:os";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
 import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.js";
-import { NODE_MAJOR_MIN } from "../../../pkg/runtime/node/sqlite.js";
+import { isSupportedNode, NODE_MIN } from "../../../pkg/runtime/node/sqlite.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
 import { bytesText, timeText } from "../output.js";
@@ -19,9 +19,8 @@ const WALL_MS_MIN = Date.UTC(2026, 0, 1);
 const CLOCK_TOLERANCE_MS = 2_000;
 
 export function checkNodeVersion(version: string = process.versions.node): Finding {
-  if (Number.parseInt(version, 10) >= NODE_MAJOR_MIN)
-    return { name: "node", status: "ok", detail: version };
-  const next = `install Node.js ${NODE_MAJOR_MIN} or later`;
+  if (isSupportedNode(version)) return { name: "node", status: "ok", detail: version };
+  const next = `install Node.js ${NODE_MIN} or later`;
   return { name: "node", status: "fail", detail: `${version} is too old`, next };
 }
 

@@ -26,7 +26,7 @@ export function guardAddonOpens(): void {
   };
 }
 
-/** The class that replaces `Database` of `node:sqlite`. */
+/** The class that replaces `DatabaseSync` of `node:sqlite`. */
 export function guardBuiltIn<Real extends Class>(real: Real): Real {
   return checked(real, (args) => {
     const [location, options] = args;

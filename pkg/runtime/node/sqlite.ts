@@ -1,7 +1,14 @@
 import Database from "better-sqlite3";
 import { systemError } from "./system-error.js";
 
-export const NODE_MAJOR_MIN = 26;
+/** The first version whose `statfs` reports the unit of its counts. */
+export const NODE_MIN = "26.1";
+
+export function isSupportedNode(version: string): boolean {
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const [majorMin = 0, minorMin = 0] = NODE_MIN.split(".").map(Number);
+  return major === majorMin ? minor >= minorMin : major > majorMin;
+}
 
 let isChecked = false;
 
@@ -12,10 +19,10 @@ let isChecked = false;
 export function checkSqliteBinary(): void {
   if (isChecked) return;
   // npm only warns about `engines`. Every node passes here before it touches its data directory.
-  if (Number.parseInt(process.versions.node, 10) < NODE_MAJOR_MIN) {
+  if (!isSupportedNode(process.versions.node)) {
     throw systemError(
       "ENOEXEC",
-      `nornic-replication needs Node.js ${NODE_MAJOR_MIN} or later, and this is ${process.versions.node}; upgrade Node.js`,
+      `nornic-replication needs Node.js ${NODE_MIN} or later, and this is ${process.versions.node}; upgrade Node.js`,
     );
   }
   try {

@@ -145,6 +145,6 @@ describe("an unusable better-sqlite3", () => {
 
   it("is not loaded under an older Node.js", async () => {
     const flags = preload('Object.defineProperty(process.versions, "node", { value: "24.19.0" });');
-    expect(await startWith(flags)).toContain("needs Node.js 26 or later, and this is 24.19.0");
+    expect(await startWith(flags)).toContain("needs Node.js 26.1 or later, and this is 24.19.0");
   });
 });

@@ -83,7 +83,7 @@ it("starts a command on an older Node.js, but gives it no SQLite driver", async 
   expect(await older("console.log('started')")).toMatchObject({ exit: 0, out: "started" });
   expect(await older(count())).toMatchObject({
     exit: 1,
-    err: expect.stringContaining("needs Node.js 26 or later"),
+    err: expect.stringContaining("needs Node.js 26.1 or later"),
   });
 });
 

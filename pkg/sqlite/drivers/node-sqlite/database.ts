@@ -28,7 +28,7 @@ const OPEN_OPTIONS = `open readOnly enableForeignKeyConstraints enableDoubleQuot
 
 const ELSEWHERE = "use it only with another file";
 
-/** The methods of `Database` for the replicated file. */
+/** The methods of `DatabaseSync` for the replicated file. */
 export class NodeDatabase implements Implementation {
   readonly #deps: DatabaseDeps;
   readonly #options: Options;

@@ -2,10 +2,10 @@
 
 export type Methods = Record<PropertyKey, (...args: unknown[]) => unknown>;
 
-/** The exports of `node:sqlite`. Each class is also exported under its name with `Sync`. */
+/** The exports of `node:sqlite`. Later versions also have the classes without `Sync`. */
 export interface NodeSqlite {
-  readonly Database: { new (...args: unknown[]): RealDatabase; readonly prototype: object };
-  readonly Statement: { readonly prototype: object };
+  readonly DatabaseSync: { new (...args: unknown[]): RealDatabase; readonly prototype: object };
+  readonly StatementSync: { readonly prototype: object };
   readonly backup?: (...args: unknown[]) => Promise<number>;
 }
 
@@ -64,20 +64,20 @@ export interface Replicator {
  * @param replicator - is not called for a database in memory
  */
 export function nodeSqliteExports(real: NodeSqlite, replicator: () => Replicator): object {
-  const Real = real.Database;
-  function Database(this: Facade, ...args: unknown[]): object {
+  const Real = real.DatabaseSync;
+  function DatabaseSync(this: Facade, ...args: unknown[]): object {
     if (new.target === undefined) return Reflect.apply(Real, this, args);
     const isReplicated = args[0] !== ":memory:" && replicator().open(this, args);
     return isReplicated ? this : Reflect.construct(Real, args, new.target);
   }
-  Object.defineProperty(Database, "name", { value: Real.name });
-  const descriptor = { value: Database, writable: true, configurable: true };
-  Database.prototype = facadeOf(Real.prototype);
-  Object.defineProperty(Database.prototype, "constructor", descriptor);
+  Object.defineProperty(DatabaseSync, "name", { value: Real.name });
+  const descriptor = { value: DatabaseSync, writable: true, configurable: true };
+  DatabaseSync.prototype = facadeOf(Real.prototype);
+  Object.defineProperty(DatabaseSync.prototype, "constructor", descriptor);
   const backup = (source: unknown, path: unknown, ...rest: unknown[]): Promise<number> =>
     replicator().backup([source, path, ...rest]);
   const entries = Object.entries(real).map(([name, value]) => {
-    if (value === Real) return [name, Database];
+    if (value === Real) return [name, DatabaseSync];
     return [name, name === "backup" ? backup : value];
   });
   return Object.fromEntries(entries);

@@ -22,7 +22,7 @@ const TYPE = Symbol.for("sqlite-type");
 /** Serves the replicated file for the classes of `nodeSqliteExports`. */
 export function nodeSqliteReplicator(nodeOf: NodeOf, real: NodeSqlite): Replicator {
   const original = new Original(real);
-  const statementPrototype = facadeOf(real.Statement.prototype);
+  const statementPrototype = facadeOf(real.StatementSync.prototype);
   forward(statementPrototype, ["sourceSQL", "expandedSQL"]);
   const expose = (statement: NodeStatement): object =>
     Object.defineProperty(Object.create(statementPrototype), IMPLEMENTATION, { value: statement });
@@ -31,7 +31,7 @@ export function nodeSqliteReplicator(nodeOf: NodeOf, real: NodeSqlite): Replicat
     const name = nameOf(location);
     const file = name === undefined ? undefined : new AdapterFile(name, nodeOf, sqliteError);
     if (!file?.isReplicated) return false;
-    const openTwin = (options: unknown) => new real.Database(":memory:", options);
+    const openTwin = (options: unknown) => new real.DatabaseSync(":memory:", options);
     const deps = { self, file, path: pathOf(name as string), original, openTwin, expose };
     const database = new NodeDatabase(deps, rest.length === 0 ? {} : rest[0]);
     Object.defineProperty(self, IMPLEMENTATION, { value: database });

@@ -58,7 +58,7 @@ export class Original {
   readonly #memory: RealDatabase;
 
   constructor(real: NodeSqlite) {
-    this.#memory = new real.Database(":memory:");
+    this.#memory = new real.DatabaseSync(":memory:");
     this.#memory.exec("CREATE TABLE t (v)");
   }
 

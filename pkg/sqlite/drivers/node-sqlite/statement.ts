@@ -23,7 +23,7 @@ export interface StatementDeps extends Implementation {
 
 const ITERATOR_PROTOTYPE: object = Object.getPrototypeOf(Object.getPrototypeOf([].values()));
 
-/** The methods of `Statement` for the replicated file. */
+/** The methods of `StatementSync` for the replicated file. */
 export class NodeStatement implements Implementation {
   readonly #deps: StatementDeps;
   readonly query: Query;

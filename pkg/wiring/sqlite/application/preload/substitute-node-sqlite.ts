@@ -11,10 +11,10 @@ import { substitutes } from "./substitute-drivers.js";
 export function substituteNodeSqlite(): void {
   const exports = process.getBuiltinModule("node:sqlite") as unknown as NodeSqlite | undefined;
   if (exports === undefined) return;
-  const guarded = guardBuiltIn(exports.Database);
+  const guarded = guardBuiltIn(exports.DatabaseSync);
   const entries = Object.entries(exports).map(([name, value]) => [
     name,
-    value === exports.Database ? guarded : value,
+    value === exports.DatabaseSync ? guarded : value,
   ]);
   const real: NodeSqlite = Object.fromEntries(entries);
   let replicator: Replicator | undefined;
