@@ -1,5 +1,3 @@
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
 import path from "node:path";
 import { closedLoop, interleave, SECONDS, withRatios } from "./support/closed-loop.js";
 import { openLoop } from "./support/open-loop.js";
@@ -44,45 +42,6 @@ export async function benchLatency(directory: string): Promise<void> {
   }
 }
 
-/** A rate at which a write seldom waits for the previous one. */
-const LIGHT_LOAD = 200;
-
-/** Restricts all threads of a process to these cores, and returns the previous ones. */
-export function pin(pid: number | undefined, cores: string): string {
-  const output = execFileSync("taskset", ["-a", "-c", "-p", cores, `${pid}`], { encoding: "utf8" });
-  return /: (\S+)/.exec(output)?.[1] ?? cores;
-}
-
-/**
- * Measures the latency that `async` adds when the standby has its own core. A standby with its data
- * in memory also leaves the disk to the primary, as one on another machine does.
- */
-export async function benchOwnCores(directory: string): Promise<void> {
-  const memory = mkdtempSync("/dev/shm/nornic-bench-");
-  const mode = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
-  const sameDisk = await openPair(path.join(directory, "same"), mode);
-  const ownDisk = await openPair(path.join(directory, "own"), mode, { NORNICDB_DATA_DIR: memory });
-  const standalone = await openLibrary({ NORNICDB_DATA_DIR: path.join(directory, "alone") });
-  const subjects = { standalone, "same disk": sameDisk, "standby in memory": ownDisk };
-  const cores = pin(process.pid, "0");
-  try {
-    for (const { standby } of [sameDisk, ownDisk]) pin(standby.process.pid, "1");
-    const cases = [LIGHT_LOAD, BELOW_SATURATION].flatMap((rate) =>
-      Object.entries(subjects).map(([name, { write }]) => ({
-        name: `${name}, ${rate} writes/s`,
-        run: () => openLoop(rate, write),
-      })),
-    );
-    const rows = await interleave(cases, ROUNDS);
-    printTable("ha_standby, async: the primary and the standby on one core each", rows, []);
-    saveResults("ha-own-cores", rows);
-  } finally {
-    pin(process.pid, cores);
-    for (const subject of Object.values(subjects)) await subject.close();
-    rmSync(memory, { recursive: true });
-  }
-}
-
 /** Samples the standby's lag, as the primary reports it, under a steady write load. */
 async function lagUnderLoad({ replicator, write }: Pair): Promise<Figures> {
   const lags: number[] = [];
@@ -108,7 +67,7 @@ interface HistogramValue {
 }
 
 /** The delay from append to send: the upper bounds of the buckets that contain p50 and p99. */
-export async function appendToSent(replicator: Pair["replicator"]): Promise<Figures> {
+async function appendToSent(replicator: Pair["replicator"]): Promise<Figures> {
   const { registry } = (await replicator.metrics()) as { readonly registry: unknown };
   const metrics = registry as { readonly name: string; readonly values: HistogramValue[] }[];
   const values = metrics.find(({ name }) => name === DELAY_METRIC)?.values ?? [];

@@ -2,7 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { benchFullSync } from "./ha-full-sync.js";
-import { benchLatency, benchOwnCores, benchVerification } from "./ha-latency.js";
+import { benchLatency, benchVerification } from "./ha-latency.js";
+import { benchOwnCores } from "./ha-own-cores.js";
 import { benchWrites } from "./ha-writes.js";
 import { selectCases } from "./support/builds.js";
 

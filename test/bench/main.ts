@@ -9,7 +9,6 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   files: () => import("./files.js"),
   requests: () => import("./requests.js"),
   deployment: () => import("./deployment.js"),
-  "ha-builds": () => import("./ha-builds.js"),
   "ha-memory": () => import("./ha-memory.js"),
   regions: () => import("./regions.js"),
   "region-backlog": () => import("./region-backlog.js"),
@@ -35,6 +34,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   reads: () => import("./reads.js"),
   "libsql-writes": () => import("./libsql-writes.js"),
   page: () => import("./page.js"),
+  "page-measure": () => import("./page-measure.js"),
   users: () => import("./users.js"),
 };
 

@@ -1,6 +1,7 @@
 /** Writes the tables and the chart of the manual's benchmark page from the saved results. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { ratioChart } from "./page/chart.js";
+import { RESULTS } from "./page/parts.js";
 import { savedIn } from "./page/saved.js";
 import { BLOCKS, writeRatios } from "./page/tables.js";
 
@@ -8,7 +9,7 @@ const PAGE = "docs/benchmarks.md";
 const BLOCK = /(?<=<!-- results: (\w+) -->\n).*?(?=<!-- end -->)/gs;
 
 /** @returns the text of each file, by its path in the checkout */
-export function generatedFiles(results = "test/bench/results"): Record<string, string> {
+export function generatedFiles(results = RESULTS): Record<string, string> {
   const read = savedIn(results);
   const page = readFileSync(PAGE, "utf8").replace(BLOCK, (_, name: string) => {
     const block = BLOCKS[name];

@@ -35,7 +35,7 @@ export function selectCases<Case>(cases: Readonly<Record<string, Case>>): Case[]
   return names.filter(isSelected).map((name) => cases[name] as Case);
 }
 
-export async function loadBuild(name: Build["name"], checkout: string): Promise<Build> {
+async function loadBuild(name: Build["name"], checkout: string): Promise<Build> {
   const built = (file: string): string => path.resolve(checkout, "dist", file);
   const load = (file: string) => import(pathToFileURL(built(file)).href);
   const api = { ...(await load("lib/storage.js")), ...(await load("lib/index.js")) };

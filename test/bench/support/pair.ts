@@ -2,7 +2,6 @@ import { mkdirSync } from "node:fs";
 import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.js";
 import { databaseFile } from "../../../pkg/data-dir/layout.js";
 import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.js";
-import type { Build } from "./builds.js";
 import {
   benchCluster,
   type Environment,
@@ -32,19 +31,9 @@ export interface Pair extends Library {
   readonly standby: Server;
 }
 
-export function pairCluster(
-  directory: string,
-  more: Environment = {},
-  program?: string,
-): Promise<LocalCluster> {
+export function pairCluster(directory: string, more: Environment = {}): Promise<LocalCluster> {
   const members = ["primary", "standby"];
-  return benchCluster(
-    directory,
-    members,
-    { mode: "ha_standby", members, isAnonymous: true },
-    more,
-    program,
-  );
+  return benchCluster(directory, members, { mode: "ha_standby", members, isAnonymous: true }, more);
 }
 
 export async function openLibrary(
@@ -81,16 +70,10 @@ export async function openPair(
   directory: string,
   more: Environment = {},
   ofStandby: Environment = {},
-  build?: Build,
 ): Promise<Pair> {
-  const cluster = await pairCluster(directory, more, build?.nornicd);
+  const cluster = await pairCluster(directory, more);
   const starting = cluster.launch("standby", { environment: ofStandby });
-  const library = await openLibrary(
-    cluster.environmentOf("primary"),
-    DEFAULT_LOAD,
-    build?.api.openSqliteStorage,
-    build?.api,
-  );
+  const library = await openLibrary(cluster.environmentOf("primary"));
   const server = await starting;
   const close = async () => {
     // Stop the standby first, or the primary would hand over to it.

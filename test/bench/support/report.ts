@@ -83,17 +83,9 @@ export function printTable(
   process.stdout.write(`\n${lines.join("\n")}\n`);
 }
 
-const SAVED_VARIABLES = [
-  "BENCH_COLD",
-  "BENCH_DELAY_MS",
-  "BENCH_ROUNDS",
-  "BENCH_SECONDS",
-  "BENCH_PEOPLE",
-  "BENCH_MB",
-  "BENCH_RATE",
-  "BENCH_ENTRIES",
-  "CHAOS_ROUNDS",
-];
+/** The variables that select what is measured. Those that name a directory are not among them. */
+export const isParameter = (variable: string): boolean =>
+  /^(BENCH|CHAOS)_(?!(RESULTS|DIR)$)/.test(variable);
 
 const rounded = (_: string, value: unknown): unknown =>
   typeof value === "number" && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value;
@@ -127,7 +119,7 @@ export function saveResults(name: string, rows: readonly (Row | Figures)[]): str
     cpus: cpus().length,
     cpuModel: cpus()[0]?.model ?? "unknown",
     date: new Date().toISOString(),
-    variables: Object.fromEntries(SAVED_VARIABLES.map((key) => [key, process.env[key]])),
+    variables: Object.fromEntries(Object.entries(process.env).filter(([key]) => isParameter(key))),
     rows,
   };
   writeFileSync(path, `${JSON.stringify(result, rounded, 2)}\n`);
