@@ -39,9 +39,9 @@ export function modifiersInUtc(
     SUBSECONDS.test(names[at] ?? "") &&
     !ONLY_FIRST.test(names[at + 1] ?? "");
   // `NORMALIZE` would forget the overflow, and 'floor' normalizes the date itself.
-  const yieldsToFloor = (at: number): boolean =>
+  const precedesFloor = (at: number): boolean =>
     replaced[at] === NORMALIZE &&
     names[at] !== NORMALIZE &&
     names.slice(at).find((name) => !KEEPS_OVERFLOW.test(name)) === "floor";
-  return replaced.filter((_, at) => !losesSubseconds(at) && !yieldsToFloor(at));
+  return replaced.filter((_, at) => !losesSubseconds(at) && !precedesFloor(at));
 }
