@@ -101,16 +101,17 @@ module.exports = {
   "pkg/api": `runtime runtime/node replication config data-dir threads state-machine sqlite wiring
     files/{output,unlisted} storage database/{transfer,session,embedded,wiring}`,
   "cmd/exit-codes": "",
+  "cmd/require-node": "runtime/node cmd/exit-codes",
   "cmd/check-files": "runtime/node config admin",
   "cmd/nornicd": `runtime runtime/node replication config data-dir admin wiring database/server
-    cmd/{exit-codes,check-files}`,
+    cmd/{exit-codes,require-node,check-files}`,
   "cmd/nornicctl": `runtime runtime/node replication wal config backup data-dir state-machine
     sqlite/sql/tokens wiring storage database/{transfer,frontend,backup,wiring}
-    cmd/{exit-codes,check-files}`,
+    cmd/{exit-codes,require-node,check-files}`,
   "cmd/run": "runtime runtime/node replication config data-dir supervisor wiring cmd/exit-codes",
   "cmd/testing": `runtime runtime/node replication simulation config state-machine wiring
     database/server cmd/{exit-codes,nornicctl,run}`,
-  "cmd/nornic-replication": "cmd/{exit-codes,run,testing}",
+  "cmd/nornic-replication": "cmd/{exit-codes,require-node,run,testing}",
   "test/contract": "runtime runtime/node replication state-machine storage",
   examples: "api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.

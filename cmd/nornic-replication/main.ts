@@ -2,6 +2,7 @@
 /** Each subcommand is loaded on demand, so that `run` loads none of the development tools. */
 
 import { EXIT } from "../exit-codes.js";
+import { requireSupportedNode } from "../require-node.js";
 
 const HELP = `usage: nornic-replication run [options] -- COMMAND…
        nornic-replication cluster [options] [SCRIPT]
@@ -44,4 +45,5 @@ async function dispatch(args: readonly string[]): Promise<number> {
   return EXIT.usage;
 }
 
+requireSupportedNode("nornic-replication");
 process.exit(await dispatch(process.argv.slice(2)));

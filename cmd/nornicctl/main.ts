@@ -1,5 +1,7 @@
 #!/usr/bin/env node
-import { processIo } from "./io.js";
-import { runProgram } from "./program.js";
+import { requireSupportedNode } from "../require-node.js";
 
+requireSupportedNode("nornicctl");
+const { processIo } = await import("./io.js");
+const { runProgram } = await import("./program.js");
 process.exitCode = await runProgram(process.argv.slice(2), processIo());

@@ -23,7 +23,7 @@ import { type Operation, openSqliteStorage } from "../../../pkg/storage/index.js
 import { openSegmentedLog } from "../../../pkg/wal/index.js";
 import { Entries } from "../../../test/contract/entries.js";
 import { run } from "../../../test/support/nornicctl.js";
-import { checkClock, checkNodeVersion, checkOpenFiles } from "../doctor/machine.js";
+import { checkClock, checkOpenFiles } from "../doctor/machine.js";
 
 const root = mkdtempSync(join(tmpdir(), "nornicctl-offline-"));
 const fileSystem = nodeFileSystem();
@@ -473,11 +473,7 @@ describe("doctor", () => {
     await new Promise((resolve) => server.close(resolve));
   });
 
-  it("detects an old Node version, a low open file limit and a clock that went back", async () => {
-    expect(checkNodeVersion("25.9.0").status).toBe("fail");
-    expect(checkNodeVersion("26.0.0").status).toBe("fail");
-    expect(checkNodeVersion("26.1.0").status).toBe("ok");
-    expect(checkNodeVersion("100.0.0").status).toBe("ok");
+  it("detects a low open file limit and a clock that went back", async () => {
     expect(checkOpenFiles("Max open files            1024                 4096 files").status).toBe(
       "warn",
     );

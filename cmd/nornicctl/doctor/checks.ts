@@ -21,13 +21,7 @@ import {
 } from "./data.js";
 import type { Finding } from "./finding.js";
 import { checkHistory, checkSetAside } from "./history.js";
-import {
-  checkClock,
-  checkMemory,
-  checkNodeVersion,
-  checkOpenFiles,
-  checkSqlite,
-} from "./machine.js";
+import { checkClock, checkMemory, checkOpenFiles, checkSqlite } from "./machine.js";
 import { findNode, holdsLeases } from "./own-node.js";
 import { checkPorts } from "./ports.js";
 
@@ -41,7 +35,6 @@ export async function runChecks(
   const { finding, loaded } = checkConfiguration(() => withFilesChecked(settingsOf(options, io)));
   const findings: Finding[] = [finding];
   const checks: Readonly<Record<string, Check>> = {
-    node: checkNodeVersion,
     ...(!loaded?.config.witness && { sqlite: checkSqlite, memory: checkMemory }),
     files: checkOpenFiles,
     ...(loaded === undefined

@@ -2,7 +2,6 @@ import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
 import { messageOf } from "../../../pkg/base/message-of.js";
 import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
-import { isSupportedNode, NODE_MIN } from "../../../pkg/runtime/node/node-version.js";
 import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.js";
 import { systemClock } from "../../../pkg/runtime/node/time.js";
 import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
@@ -17,12 +16,6 @@ const OPEN_FILES_WARN = 4096;
 const WALL_MS_MIN = Date.UTC(2026, 0, 1);
 /** Tolerated difference between the wall clock and file modification times. */
 const CLOCK_TOLERANCE_MS = 2_000;
-
-export function checkNodeVersion(version: string = process.versions.node): Finding {
-  if (isSupportedNode(version)) return { name: "node", status: "ok", detail: version };
-  const next = `install Node.js ${NODE_MIN} or later`;
-  return { name: "node", status: "fail", detail: `${version} is too old`, next };
-}
 
 export function checkSqlite(): Finding {
   try {

@@ -148,3 +148,31 @@ describe("an unusable better-sqlite3", () => {
     expect(await startWith(flags)).toContain("needs Node.js 26.1 or later, and this is 24.19.0");
   });
 });
+
+it.each([
+  ["nornicd", ["--witness"]],
+  ["nornicctl", ["doctor"]],
+  ["nornic-replication", ["run", "--", "node", "app.mjs"]],
+  ["nornic-replication", ["cluster"]],
+])("%s %j refuses an older Node.js before it needs a newer feature", async (name, args) => {
+  const program = path.join(ROOT, "dist/cmd", name, "main.js");
+  for (const version of ["20.20.2", "25.9.0", "26.0.0"]) {
+    const flags = preload(`
+      Object.defineProperty(process.versions, "node", { value: "${version}" });
+      delete Promise.withResolvers;
+      delete Iterator.prototype.filter;`);
+    expect(await runNode([...flags, program, ...args])).toEqual({
+      code: 78,
+      out: "",
+      err: `${name}: Node.js ${version} is too old, so nothing was started; install Node.js 26.1 or later\n`,
+    });
+  }
+});
+
+it.each(["26.1.0", "100.0.0"])("the programs accept Node.js %s", async (version) => {
+  const flags = preload(
+    `Object.defineProperty(process.versions, "node", { value: "${version}" });`,
+  );
+  const program = path.join(ROOT, "dist/cmd/nornicctl/main.js");
+  expect((await runNode([...flags, program, "--version"])).out).toContain(manifest.version);
+});
