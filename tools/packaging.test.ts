@@ -118,6 +118,17 @@ it("the hosted workflow runs the release check every week, and on request", asyn
   expect([times.name, releaseSteps(ROOT, false, true)]).toEqual(["times", others]);
 });
 
+it.each([
+  "examples/deploy/Dockerfile",
+  "examples/deploy/application/Dockerfile",
+  ...readdirSync(path.join(ROOT, ".github/workflows")).map((name) => `.github/workflows/${name}`),
+])("%s uses the Node.js that the package requires", (file) => {
+  const text = readFileSync(path.join(ROOT, file), "utf8");
+  const named = text.matchAll(/(?:FROM node:|image: node:|node-version: )([^\s-]+)/g);
+  const [required] = manifest.engines.node.match(/\d+/);
+  expect(new Set(named.map(([, version]) => version))).toEqual(new Set([required]));
+});
+
 it("the secrets of the deployment examples reach neither git nor the image", () => {
   for (const file of [".gitignore", "examples/deploy/Dockerfile.dockerignore"]) {
     const lines = readFileSync(path.join(ROOT, file), "utf8").split("\n");

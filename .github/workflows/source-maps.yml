@@ -18,7 +18,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 24
+          node-version: 26
       - run: npm run build
       - run: find dist/cmd dist/lib -name '*.map' | tar --create --gzip --file source-maps.tar.gz --files-from -
       - run: gh release upload "$GITHUB_REF_NAME" source-maps.tar.gz --clobber

@@ -1,9 +1,7 @@
 # A SQLite application under `run`. Build it in your project; see docs/operations/deploy.md.
-# Use the Node.js version that wrote package-lock.json, which selects the version of better-sqlite3.
-ARG NODE_VERSION=24
 
-# The full image has the compiler that better-sqlite3 needs if it finds no prebuilt binary.
-FROM node:${NODE_VERSION}-bookworm AS build
+# The full image has a compiler, for an application with native modules.
+FROM node:26-bookworm AS build
 WORKDIR /app
 COPY . .
 RUN npm ci --no-audit --no-fund \
@@ -11,7 +9,7 @@ RUN npm ci --no-audit --no-fund \
  && npm prune --no-audit --no-fund --omit=dev \
  && install -d -m 0700 /data
 
-FROM node:${NODE_VERSION}-bookworm-slim
+FROM node:26-bookworm-slim
 WORKDIR /app
 COPY --from=build /app /app
 COPY --from=build --chown=10001:10001 /data /data
