@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
@@ -101,6 +102,27 @@ it("a restore needs none of the program's functions", async () => {
   const restore = restorer(url, index);
   for (const other of [program(() => 3), { migrations }])
     expect(await totals(await open({ ...other, ...(await restore()) }))).toEqual(ACKNOWLEDGED);
+});
+
+it("a restore has the large values of statements, calls and transactions", async () => {
+  const url = pathToFileURL(scratchDirectory()).href;
+  const env = { NORNICDB_DATA_DIR: scratchDirectory(), NORNICDB_BACKUP_URL: url };
+  const insert = "INSERT INTO t VALUES (?), (?)";
+  const transactions = { add: (tx: Transaction, values) => void tx.execute(insert, values) };
+  const db = await start({ env, migrations, transactions });
+  const pairs = ["a", "b", "c"].map((fill) => [
+    randomBytes(300_000),
+    `\u00f6\n${fill}`.repeat(9_000),
+  ]);
+  await db.execute(insert, pairs[0]);
+  await db.transaction("add", pairs[1]);
+  await db.transaction((tx) => tx.execute(insert, pairs[2]));
+  const { index } = await db.execute("SELECT 1");
+  await db.close();
+  const restored = await open({ migrations, ...(await restorer(url, index)()) });
+  const rows = await restored.query("SELECT hex(v) AS v FROM t ORDER BY rowid");
+  const hexOf = (value) => Buffer.from(value).toString("hex").toUpperCase();
+  expect(rows.map(({ v }) => v)).toEqual(pairs.flat().map(hexOf));
 });
 
 describe("a restore at format level 8", () => {
