@@ -31,14 +31,14 @@ interface PlainTargets {
 /**
  * Replays a snapshot and a log of `openSqlite` without the application. Each target appears only when
  * it is complete.
- * @returns the number of the application's files in that state
+ * @returns the number of the application's files in that state, and whether it has a named database
  * @throws BackupError
  */
 export async function restorePlainFiles(
   content: SqliteContent,
   { file, directory }: PlainTargets,
   onProgress?: (text: string) => void,
-): Promise<number> {
+): Promise<{ readonly files: number; readonly hasDatabase: boolean }> {
   const first = file ?? directory ?? "";
   const bytes = (content.sizeBytes ?? 0) * (directory === undefined ? 1 : 2);
   requireSpace(nodeFileSystem(), { task: "the restore", directory: dirname(first), bytes });
@@ -56,9 +56,9 @@ export async function restorePlainFiles(
     }
     const connection = connect(replica, "write");
     const { files, servedLists } = readMetadata(connection);
-    const count = files?.count ?? 0;
+    const found = { files: files?.count ?? 0, hasDatabase: servedLists?.[0]?.hasDatabase ?? true };
     try {
-      if (file !== undefined && servedLists?.[0]?.hasDatabase === false)
+      if (file !== undefined && !found.hasDatabase)
         throw invalid(
           "no file was written, because the application has no named database at that position: its databases are listed files, which nornicctl restore --files writes",
         );
@@ -68,7 +68,7 @@ export async function restorePlainFiles(
         await extractFiles(connection, stage, onProgress);
         moveIntoPlace(stage, directory);
       }
-      if (file === undefined) return count;
+      if (file === undefined) return found;
       connection.pragma("journal_mode = DELETE");
       dropInternalTables(connection);
     } finally {
@@ -76,7 +76,7 @@ export async function restorePlainFiles(
     }
     syncFileNow(replica);
     moveIntoPlace(replica, file);
-    return count;
+    return found;
   } finally {
     for (const stage of stages) rmSync(stage, { recursive: true, force: true });
   }

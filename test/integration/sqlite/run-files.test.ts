@@ -102,6 +102,7 @@ it("restores the files after the loss of the disk, and to an earlier position", 
   const [position] = log.text.match(/^\d+(?=.*VALUES \('first'\))/m);
   const restore = await nornicctl(machine, "restore", "--position", position, "--files", "earlier");
   expect([restore.exit, textOf(machine, "earlier/data/key")], restore.text).toEqual([0, "first"]);
+  expect(restore.text).toMatch(/^omitted +the named database; --sqlite-file/m);
   expect((await nornicctl(machine, "files", "import", "earlier")).text).toContain(
     "published data/key",
   );

@@ -109,6 +109,7 @@ it("restores a listed database after the loss of the disk, and to an earlier tim
   await machine.run(serve("c")).prints("rows a,b,c");
   const restore = await nornicctl(machine, "restore", "--at", time, "--files", "earlier");
   expect(restore.exit, restore.text).toBe(0);
+  expect(restore.text).not.toContain("omitted");
   const earlier = new Database(machine.at("earlier/data/app.db"));
   expect(earlier.prepare("SELECT v FROM t").pluck().all()).toEqual(["a"]);
   earlier.close();

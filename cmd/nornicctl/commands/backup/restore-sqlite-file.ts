@@ -26,13 +26,14 @@ export async function restoreToFile(
     );
   const file = given.sqliteFile === undefined ? undefined : newSqliteFile(given.sqliteFile);
   const directory = given.files === undefined ? undefined : newSqliteFile(given.files);
-  const files = await restorePlainFiles(source, { file, directory }, io.progress);
+  const { files, hasDatabase } = await restorePlainFiles(source, { file, directory }, io.progress);
   const json = {
     ...(file && { file }),
     ...(directory && { directory, files }),
     position: source.position.index,
     ...source.details,
     ...(!directory && files > 0 && { omitted: `${files} files; --files DIRECTORY writes them` }),
+    ...(!file && hasDatabase && { omitted: "the named database; --sqlite-file FILE writes it" }),
   };
   return { exit: EXIT.ok, json, text: table(Object.entries(json).map((row) => row.map(String))) };
 }
