@@ -95,16 +95,7 @@ function runOn(
 async function scenario(sites: Sites): Promise<void> {
   const { world, machines } = sites;
   const hasRegions = sites.arrangement === "primary region";
-  const [founder, ...otherVoters] = sites.in("eu") as [Machine, ...Machine[]];
-  if (sites.arrangement === "learners" && otherVoters.length === 0) {
-    // RA-63: a single voter adds learners only after a restart without `bootstrap`.
-    await sites.start([founder]);
-    await sites.untilServing([founder]);
-    await founder.stop("shutdown");
-    founder.settings = { ...founder.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
-  }
-  await sites.start(machines);
-  await sites.untilServing(machines);
+  await sites.deploy();
   await sites.call(world.random.pick(machines), world.ledger.nextId());
   sites.loaded = machines;
   while (hasRegions && world.random.chance(1, 3)) {

@@ -22,6 +22,7 @@ it.each(SITE_CONFIGURATIONS)(
 
 it.each([
   ["a survivor that has only the bootstrap entry", "raft", 834],
+  ["a learner of a single voter, with a stale plan", "raft", 11],
   ["a learner whose membership the voters have not received", "regions", 261],
   ["a node that has missed the end of a switchover", "regions", 980],
 ] as const)("HI-13 a failover succeeds from %s", async (_, configuration, seed) => {

@@ -98,6 +98,20 @@ export class Sites {
     return this.machines.filter((one) => !machines.includes(one));
   }
 
+  /** Starts all nodes for the first time, and waits until they serve. */
+  async deploy(): Promise<void> {
+    const [founder, ...otherVoters] = this.in("eu") as [Machine, ...Machine[]];
+    if (this.arrangement === "learners" && otherVoters.length === 0) {
+      // RA-63: a single voter adds learners only after a restart without `bootstrap`.
+      await this.start([founder]);
+      await this.untilServing([founder]);
+      await founder.stop("shutdown");
+      founder.settings = { ...founder.settings, NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };
+    }
+    await this.start(this.machines);
+    await this.untilServing(this.machines);
+  }
+
   async start(machines: readonly Machine[]): Promise<void> {
     for (const machine of machines.filter(({ process }) => process === undefined)) {
       await machine.start();

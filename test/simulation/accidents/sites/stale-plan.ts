@@ -34,8 +34,7 @@ export async function stalePlanScenario(sites: Sites, chosen?: StaleEvent): Prom
   const failover = { old, lost, planner, others };
   const event = chosen ?? (others.length === 0 ? EVENTS[0] : random.pick(EVENTS));
   world.tags.add(`before the start, ${event}`);
-  await sites.start(machines);
-  await sites.untilServing(machines);
+  await sites.deploy();
   await write(sites, machines);
 
   const isPartial = event === "the lost site has never left the other survivors";
