@@ -91,8 +91,8 @@ function summarize(outcomes) {
 }
 
 /**
- * Runs a step. If it has passed before and the check resumes, only the tests that later changes
- * select run, and their results replace the earlier ones.
+ * Runs a step. If it has run before and the check resumes, only the files that failed and the tests
+ * that later changes select run, and their results replace the earlier ones.
  */
 async function outcomeOf(step, { root, workspace, results, tree, resumes }) {
   const folder = path.join(results, step.name);
@@ -101,18 +101,20 @@ async function outcomeOf(step, { root, workspace, results, tree, resumes }) {
   const selection = JSON.stringify([step.command, step.flags, step.environment]);
   const earlier = resumes ? readJson(record) : undefined;
   const isComparable = earlier?.selection === selection;
-  const changed = isComparable ? filesBetween(root, earlier.tree, tree) : undefined;
+  const edited = isComparable ? filesBetween(root, earlier.tree, tree) : undefined;
+  const changed = edited?.concat(earlier.failedFiles ?? []);
   const [repeated] = changed === undefined ? [step] : repeatedPart(step, changed, root);
   if (repeated === undefined)
     return { ...earlier, summary: `${earlier.summary}, in an earlier run` };
   const isWhole = repeated === step;
-  // The record outlives a failed repetition, so the next one again covers all changes since it.
+  // The record outlives an aborted repetition, so the next one again covers all changes since it.
   const output = isWhole ? folder : path.join(folder, "repeated");
   rmSync(output, { recursive: true, force: true });
   mkdirSync(output, { recursive: true });
   const latest = await runStep(repeated, workspace, output);
   const outcome = isWhole ? latest : combine(earlier, latest, changed);
-  if (outcome.failed === 0) writeFileSync(record, JSON.stringify({ ...outcome, tree, selection }));
+  if (outcome.failed === 0 || outcome.failedFiles !== undefined)
+    writeFileSync(record, JSON.stringify({ ...outcome, tree, selection }));
   print(`== ${outcome.summary}`);
   return outcome;
 }
@@ -155,6 +157,7 @@ async function runStep(step, { cwd, env: inherited }, folder) {
     ...environment,
     TEST_TIMES: path.join(folder, "times.tsv"),
     TEST_SKIPS: path.join(folder, "skips.jsonl"),
+    TEST_FAILURES: path.join(folder, "failures.json"),
   };
   const child = spawn(program, args, { cwd, env, stdio: ["ignore", out, out] });
   if (isBackground) {
@@ -176,7 +179,10 @@ async function runStep(step, { cwd, env: inherited }, folder) {
     .map(({ file, title }) => `${file}: ${title}: ${NO_REASON}`);
   const counts = countTests(tests, isEmpty || unexplained.length > 0 ? 1 : status, cwd);
   const summary = `${label}: ${counts.failed === 0 ? "ok" : "failed"} after ${secondsSince(startMs)} s`;
-  return { ...counts, summary, skips, failures: [...failedTests(tests, cwd), ...unexplained] };
+  const failures = [...failedTests(tests, cwd), ...unexplained];
+  const failedFiles = tests && readJson(env.TEST_FAILURES);
+  const canRepeatFiles = step.isDivisible && failedFiles?.length > 0 && unexplained.length === 0;
+  return { ...counts, summary, skips, failures, ...(canRepeatFiles && { failedFiles }) };
 }
 
 /** Names each failed test, and each file that failed to load, with the first line of its error. */

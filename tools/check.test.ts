@@ -99,6 +99,31 @@ it(
   },
 );
 
+it.for([
+  ["only the file that failed", "", ["a"]],
+  ["every file after an unhandled error", "Promise.reject(1); await sleep(50);", ["a", "b"]],
+  ["every file after a skip without a reason", "skip();", ["a", "b"]],
+])("a resumed check repeats %s", requires("git"), async ([, statement, ran]) => {
+  const step = { name: "tests", command: "test --silent", flags: [], isDivisible: true };
+  const { log, results, run, write } = checkout([step]);
+  const repaired = path.join(results, "repaired");
+  const testOf = (name: string, fault: string) => `import fs from "node:fs";
+    import { setTimeout as sleep } from "node:timers/promises";
+    it("runs", async ({ skip }) => {
+      fs.appendFileSync("${log}", "${name} ");
+      if (!fs.existsSync("${repaired}")) { ${fault} }
+    });`;
+  write(".gitignore", "node_modules");
+  write("a.test.ts", testOf("a", "throw new Error();"));
+  write("b.test.ts", testOf("b", statement));
+  expect(await run()).toMatchObject({ code: 1, ran: ["a", "b"] });
+  expect(await run("--resume")).toMatchObject({ code: 1, ran });
+  writeFileSync(repaired, "");
+  const out = expect.stringMatching(/\n2 passed, 0 failed, 0 skipped\n$/);
+  expect(await run("--resume")).toEqual({ code: 0, ran, out });
+  expect(await run("--resume")).toEqual({ code: 0, ran: [], out });
+});
+
 it("a run of the changed tests does not count for a whole step", requires("git"), async () => {
   const step = { name: "a", command: "run --silent pass", flags: [], isDivisible: true };
   const { run, git, write } = checkout([step]);

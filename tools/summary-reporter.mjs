@@ -1,5 +1,7 @@
 // A vitest reporter that ends a run with the slowest files and the skipped tests, by reason.
-// It writes the times of the files to `TEST_TIMES` and the skips to `TEST_SKIPS`, if those are set.
+// It writes the times of the files to `TEST_TIMES`, the skips to `TEST_SKIPS` and the failed files
+// to `TEST_FAILURES`, if those are set.
+import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { appendSkips, formatSkips, NO_REASON, NOT_SELECTED } from "./skipped-tests.mjs";
 import { writeTimes } from "./test-times.mjs";
@@ -48,6 +50,13 @@ const skipsIn = ({ name, module }) =>
 const isMeasured = (file) =>
   file.module.ok() && !skipsIn(file).some(({ reason }) => /^needs (?!TEST_SCALE)/.test(reason));
 
+/** Empty if the run has also failed outside its files, or has not finished all of them. */
+function failedFiles(files, unhandledErrors) {
+  const isUnfinished = ({ module }) => ["queued", "pending"].includes(module.state());
+  if (unhandledErrors.length > 0 || files.some(isUnfinished)) return [];
+  return files.filter(({ module }) => !module.ok()).map(({ name }) => name);
+}
+
 // biome-ignore lint/style/noDefaultExport: vitest loads the default export of a reporter
 export default class SummaryReporter {
   /** Prints the start of each error at once. vitest prints errors only when the whole run ends. */
@@ -63,12 +72,16 @@ export default class SummaryReporter {
     }
   }
 
-  onTestRunEnd(modules) {
+  onTestRunEnd(modules, unhandledErrors, reason) {
     if (modules.length === 0) return;
     const files = modules.map((module) => ({ name: path.relative(".", module.moduleId), module }));
     const times = timesOf(files);
     if (process.env.TEST_TIMES)
       writeTimes(process.env.TEST_TIMES, timesOf(files.filter(isMeasured)));
+    if (process.env.TEST_FAILURES) {
+      const failed = reason === "interrupted" ? [] : failedFiles(files, unhandledErrors);
+      writeFileSync(process.env.TEST_FAILURES, JSON.stringify(failed));
+    }
     const skips = files.flatMap(skipsIn);
     if (process.env.TEST_SKIPS) appendSkips(process.env.TEST_SKIPS, skips);
     const timing = files.length > 1 ? [...slowestFiles(times), ""] : [];
