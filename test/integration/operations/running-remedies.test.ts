@@ -140,8 +140,12 @@ describe("remedies with real processes", () => {
     const cluster = await deploy({ mode: "standalone" }, ["a"]);
     await cluster.write(1);
     await cluster.lose("a");
-    await cluster.start("a");
+    // An empty node does not start beside a backup that holds a database.
+    const environment = { NORNICDB_BACKUP_URL: `file://${cluster.directory}/other` };
+    await cluster.launch("a", { environment });
     await put(cluster, "a", "chosen");
+    await cluster.kill("a", "SIGTERM");
+    await cluster.start("a");
     await resolve(cluster, "a", "backup replace", "--keep", "a");
     await cluster.write(1);
   });
