@@ -246,7 +246,7 @@ it("AF-1 does not start empty while a member is missing", repetition(), async ()
   const [a, b, c] = await clusterEnvironments("raft");
   const start = (env: object, row?: string) => project({ "app.cjs": SERVE }, row).start(env);
   const apps = [start(a), start(b)];
-  await apps[0].prints("needs every member");
+  await apps[0].prints("this node is not in a cluster yet");
   const holder = project({ "app.cjs": SERVE }, "late");
   apps.push(holder.start(c));
   for (const app of apps) await app.prints("rows late");
@@ -254,6 +254,15 @@ it("AF-1 does not start empty while a member is missing", repetition(), async ()
   await apps[2].stop();
   fs.rmSync(c.NORNICDB_DATA_DIR, { recursive: true });
   await holder.start(c).prints("rows late");
+});
+
+it("AF-1 a primary does not start empty while its standby is missing", repetition(), async () => {
+  const settings = { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" };
+  const [a, b] = await clusterEnvironments("ha_standby", settings);
+  const primary = project({ "app.cjs": SERVE }).start(a);
+  await primary.prints("The application waits");
+  const standby = project({ "app.cjs": SERVE }, "late").start(b);
+  for (const app of [primary, standby]) await app.prints("rows late");
 });
 
 for (const [mode, ...ids] of [
