@@ -16,7 +16,8 @@ const APP = `require("better-sqlite3")("app.db").exec("CREATE TABLE IF NOT EXIST
   for (const signal of ["SIGTERM", "SIGINT"])
     process.once(signal, () => setTimeout(() => { console.log("drained"); process.exit(0); }, 400));
   setInterval(() => {}, 1000);
-  console.log("pids", process.pid, child.pid);`;
+  // A terminal would get numbers in colour.
+  console.log("pids " + process.pid + " " + child.pid);`;
 const FILES = {
   "app.cjs": APP,
   "package.json": JSON.stringify({
@@ -28,7 +29,7 @@ const QUIET = { npm_config_update_notifier: "false" };
 
 async function pidsOf(program: Program): Promise<number[]> {
   await program.prints("pids ");
-  return (/pids (\d+) (\d+)/.exec(program.lines.join("\n")) ?? []).slice(1).map(Number);
+  return /pids (\d+) (\d+)/.exec(program.lines.join("\n"))!.slice(1).map(Number);
 }
 
 const isStopped = (pid: number) => /\) T /.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
