@@ -5,7 +5,7 @@ import { ReplicationError } from "../errors.js";
 import type { ReplicationLimits } from "../limits.js";
 import type { Write } from "../mode/tickets.js";
 import { unreservedBytes } from "../ports/disk-space.js";
-import type { StateMachine } from "../ports/index.js";
+import type { Entry, StateMachine } from "../ports/index.js";
 
 /**
  * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's
@@ -114,6 +114,14 @@ export class DiskMonitor {
       for (const { onResult } of deferred) onResult({ refused: resend });
     }
     return fitting;
+  }
+
+  /** DR-30: a follower admits no write, but its disk fills as fast as the leader's. */
+  onReplicated(entries: readonly Entry[]): void {
+    for (const { payload } of entries) this.#bytesSinceCheck += payload.byteLength;
+    if (this.#deps.limits.freeBytesMin === 0 || this.#bytesSinceCheck < DISK_CHECK_BYTES) return;
+    this.check();
+    this.#onGrowth();
   }
 
   /**

@@ -204,7 +204,10 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       beforeEffects: () => this.readLease.check(),
       onStep: () => this.#onStep(),
       onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
-      onAppend: (entries: readonly Entry[]) => this.#largeEntries.onAppend(entries),
+      onAppend: (entries: readonly Entry[]) => {
+        this.#largeEntries.onAppend(entries);
+        if (!this.#lastView.isLeader) this.#disk.onReplicated(entries);
+      },
       onSync: (ms: number) => {
         this.#latency.sync(ms);
         this.#syncs.onSync(ms);

@@ -11,8 +11,7 @@ const LARGE = encodeOperations([
 ]);
 
 /** A state whose log can be compacted as far as it was flushed. */
-function durable(): Program {
-  const storage = createMemoryStorage();
+function durable(storage = createMemoryStorage()): Program {
   let flushed = storage.getWALPosition();
   storage.durablePosition = () => flushed;
   storage.flush = () => {
@@ -31,8 +30,8 @@ async function growLog(nodes: ConfiguredNodes, mib: number): Promise<void> {
   }
 }
 
-function leaveSpare(nodes: ConfiguredNodes, mib: number): void {
-  const disk = nodes.disk("a");
+function leaveSpare(nodes: ConfiguredNodes, mib: number, id = "a"): void {
+  const disk = nodes.disk(id);
   disk.capacityBytes -= disk.freeBytes() - RESERVE_BYTES - mib * MIB;
 }
 
@@ -54,6 +53,22 @@ it.each([
   await growLog(nodes, 10);
   heal();
   await nodes.until("a snapshot", () => nodes.events.includes("b snapshot_received"));
+});
+
+it.each([
+  ["a standby", () => startPair()],
+  ["a follower", () => startRaft()],
+])("DR-30 %s compacts its log as fast as large writes arrive", async (_name, start) => {
+  const nodes = await start();
+  expect(await nodes.run(create(nodes, "a", "k"))).toBe("ok");
+  durable(nodes.node("b").storage);
+  leaveSpare(nodes, 8, "b");
+  let freeBytesMin = Number.POSITIVE_INFINITY;
+  for (let mib = 0; mib < 24; mib += 1) {
+    await growLog(nodes, 1);
+    freeBytesMin = Math.min(freeBytesMin, nodes.disk("b").freeBytes());
+  }
+  expect(freeBytesMin).toBeGreaterThan(RESERVE_BYTES);
 });
 
 it("DR-30 writes resume when a standby that lacks little holds a large segment", async () => {
