@@ -1,11 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { appendFileSync, readdirSync, rmSync, statSync } from "node:fs";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFailed, onTestFinished } from "vitest";
 import type { Graph, Mode } from "../../../pkg/api/index.js";
 import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
+import { REGION_STREAM_LIMITS } from "../../../pkg/replication/multi-region/limits.js";
 import { freeBytes } from "../../../pkg/runtime/node/index.js";
 import type { Driver } from "../../guarantees/drivers/driver.js";
 import { graph } from "../../guarantees/drivers/graph.js";
@@ -267,8 +269,12 @@ it.for(repeated([PAIR], [PAIR, REGION]))(
     await follower.stop();
     const roles = async () => (await leader.replicator.health()).peers.map(({ role }) => role);
     await expect.poll(roles, SLOW).not.toContain("sync_standby");
-    for (let count = 0; count < 1.5 * volumeMib; count += 1)
+    for (let count = 0; count < 1.5 * volumeMib; count += 1) {
       await cluster.put(leader, "overwritten", largeValue());
+      // A region stores its changes until the other has reported them, for about two intervals.
+      // This volume is too small for all that the loop could write in that time.
+      if (mode === "multi_region" && count % 8 === 7) await sleep(REGION_STREAM_LIMITS.reportMs);
+    }
     await follower.start();
     await cluster.converge();
   },
