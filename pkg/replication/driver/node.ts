@@ -204,10 +204,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       beforeEffects: () => this.readLease.check(),
       onStep: () => this.#onStep(),
       onNewTerm: (first: Entry) => this.#history?.onNewTerm(first),
-      onAppend: (entries: readonly Entry[]) => {
-        this.#largeEntries.onAppend(entries);
-        if (!this.#lastView.isLeader) this.#disk.onReplicated(entries);
-      },
+      onAppend: (entries: readonly Entry[]) => this.#onAppend(entries),
       onSync: (ms: number) => {
         this.#latency.sync(ms);
         this.#syncs.onSync(ms);
@@ -557,6 +554,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       return { ticket: this.#tickets.issue(onResult, call), kind, payload, durability };
     });
     if (proposals.length > 0) this.#driver.input({ kind: "propose", proposals });
+  }
+
+  #onAppend(entries: readonly Entry[]): void {
+    this.#largeEntries.onAppend(entries);
+    if (!this.#lastView.isLeader) this.#disk.onReplicated(entries);
   }
 
   #onResults(results: readonly TicketResult[]): void {
