@@ -1,5 +1,6 @@
 /** Sends the writes of every connection through a `SocketQueue`. */
 
+import type { ChildProcess } from "node:child_process";
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -15,18 +16,14 @@ import {
 
 /** On a handle. */
 const QUEUE = Symbol("held output");
-/** On a socket that was connected to an address. */
-const IS_DIALLED = Symbol("dialled");
-/** On a handle that came from another process. */
-const IS_RECEIVED = Symbol("received");
+const pipesToChildren = new WeakSet<object>();
 
-type HeldSocket = SocketInternals & { [IS_DIALLED]?: true };
-type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue; [IS_RECEIVED]?: true };
+type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue };
 
 export function holdSockets(link: OutputLink): void {
-  const prototype = Socket.prototype as HeldSocket;
-  const { connect, _final: endNow } = prototype;
-  const queueOf = (socket: HeldSocket): SocketQueue | undefined => {
+  const prototype = Socket.prototype as SocketInternals;
+  const { _final: endNow } = prototype;
+  const queueOf = (socket: SocketInternals): SocketQueue | undefined => {
     const handle: HeldHandle | null = socket._handle;
     // Node.js repeats the call when the socket has connected.
     if (!handle || socket.connecting) return undefined;
@@ -34,10 +31,6 @@ export function holdSockets(link: OutputLink): void {
     if (handle[QUEUE] === undefined && isConnection(socket))
       handle[QUEUE] = new SocketQueue(link, socket, handle);
     return handle[QUEUE];
-  };
-  prototype.connect = function (this: HeldSocket, ...args: unknown[]) {
-    this[IS_DIALLED] = true;
-    return Reflect.apply(connect, this, args);
   };
   prototype._writeGeneric = function (isVector, data, encoding, callback) {
     const queue = queueOf(this);
@@ -56,17 +49,19 @@ export function holdSockets(link: OutputLink): void {
   routeHttp2ThroughSockets();
 }
 
-/** Standard streams, and the pipes to children, are sockets too. */
-function isConnection(socket: HeldSocket): boolean {
-  const handle: HeldHandle | null = socket._handle;
-  const kind = handle?.constructor.name;
-  if (kind === "Pipe") return Boolean(socket.server ?? socket[IS_DIALLED] ?? handle?.[IS_RECEIVED]);
-  return (kind === "TCP" || kind === "TLSWrap") && !socket._isStdio;
+/**
+ * Standard streams, and the pipes to children, are sockets too. Any other descriptor can be a
+ * client's connection that a parent has passed on.
+ */
+function isConnection(socket: SocketInternals): boolean {
+  const kind = socket._handle?.constructor.name;
+  if (kind !== "TCP" && kind !== "TLSWrap" && kind !== "Pipe") return false;
+  return !socket._isStdio && !pipesToChildren.has(socket);
 }
 
 /**
  * A connection can pass to another process, with a message or as a standard stream. That process
- * would overtake the output that is held here, and must not take a Unix socket for a pipe.
+ * would overtake the output that is held here.
  */
 function followPassedSockets(link: OutputLink): void {
   const flushFor = (passed: readonly unknown[]): void => {
@@ -79,15 +74,13 @@ function followPassedSockets(link: OutputLink): void {
       flushFor([args[1]]);
       return send.apply(this, args);
     };
-    channel.prependListener("internalMessage", (_, handle?: HeldHandle) => {
-      if (handle) handle[IS_RECEIVED] = true;
-    });
   };
   const { prototype } = process.getBuiltinModule("node:child_process").ChildProcess;
   const spawn = Reflect.get(prototype, "spawn");
-  Reflect.set(prototype, "spawn", function (this: EventEmitter, options: unknown) {
+  Reflect.set(prototype, "spawn", function (this: ChildProcess, options: unknown) {
     flushFor([Object(options).stdio].flat());
     const result = spawn.call(this, options);
+    for (const pipe of this.stdio ?? []) if (pipe) pipesToChildren.add(pipe);
     follow(this);
     return result;
   });
@@ -129,7 +122,7 @@ function routeHttp2ThroughSockets(): void {
   sample.destroy();
   const { consume } = native;
   native.consume = function (given: StreamHandle) {
-    const socket: HeldSocket = Reflect.get(given, owner as symbol);
+    const socket: SocketInternals = Reflect.get(given, owner as symbol);
     if (!isConnection(socket)) return consume.call(this, given);
     // The adapter delivers what the socket has buffered, and the session hears the socket's errors.
     this.receive = () => {};

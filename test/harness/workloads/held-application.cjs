@@ -1,7 +1,7 @@
 // Stores `data/NAME`, and acknowledges it at once, by the protocol that each request's port stands for.
 const fs = require("node:fs");
 const net = require("node:net");
-const { fork } = require("node:child_process");
+const { fork, spawn } = require("node:child_process");
 const { isMainThread, Worker } = require("node:worker_threads");
 
 const secure = { key: process.env.KEY, cert: process.env.CERTIFICATE };
@@ -25,6 +25,7 @@ const onConnection = (socket) =>
 const http = (handler = onRequest) => require("node:http").createServer(handler);
 
 if (!isMainThread) listen("worker", http());
+else if (process.argv[2] === "descriptor") onConnection(new net.Socket({ fd: 3 }));
 else if (process.send) {
   listen("child", http());
   process.on("message", (_, socket) => onConnection(socket));
@@ -53,4 +54,11 @@ else if (process.send) {
   const child = fork(__filename);
   const passing = net.createServer({ pauseOnConnect: true }, (socket) => child.send("", socket));
   listen("passed", passing, `${process.env.SOCKETS}/${process.pid}-passed`);
+  const spawning = net.createServer({ pauseOnConnect: true }, (socket) =>
+    spawn(process.execPath, [__filename, "descriptor"], { stdio: ["ignore", 1, 2, socket] }),
+  );
+  listen("descriptor", spawning, `${process.env.SOCKETS}/${process.pid}-descriptor`);
+  const { stdin } = spawn("sh", ["-c", 'while read name; do : > "data/$name"; done']);
+  const piping = net.createServer((socket) => socket.on("error", () => {}).pipe(stdin));
+  listen("pipe", piping);
 }

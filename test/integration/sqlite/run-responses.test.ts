@@ -55,6 +55,7 @@ const CLIENTS: Readonly<Record<string, Client>> = {
   tls: (port, name, onByte) => overSocket(connectTls({ host, port: +port, ca }), name, onByte),
   unix: overUnixSocket,
   passed: overUnixSocket,
+  descriptor: overUnixSocket,
   websocket(port, name, onByte) {
     const socket = new WebSocket(`ws://${host}:${port}`).on("error", ignore);
     socket.on("open", () => socket.send(name)).once("message", onByte);
@@ -130,6 +131,21 @@ it("HO-3 sockets behave as without the preload", async () => {
   const held = machine.run(command);
   expect([await plain.exited, plain.lines.at(-1)], plain.err).toEqual([0, "finished"]);
   expect([await held.exited, held.lines], held.err).toEqual([0, plain.lines]);
+});
+
+it("HO-1 with its node suspended, an instance writes to a child, but not to a socket that it has opened by its descriptor", async () => {
+  const [machine] = await machinesOf("standalone");
+  machine.run(APPLICATION);
+  const { address: port } = await listenerOf([machine], "pipe");
+  const { address: file } = await listenerOf([machine], "descriptor");
+  machine.current.child.kill("SIGSTOP");
+  overSocket(connect(+port, host), "piped\n", ignore);
+  const response = new Promise<void>((done) => overUnixSocket(file, "opened", done));
+  for (const name of ["piped", "opened"])
+    await until(`${name} is written`, async () => existsSync(machine.at(`data/${name}`)));
+  const early = await Promise.race([response, sleep(1_000)]);
+  machine.current.child.kill("SIGCONT");
+  expect([early, `${await response}`]).toEqual([undefined, "opened"]);
 });
 
 it("HO-7 a response waits for the writes that have begun", requires("linux"), async () => {
