@@ -161,8 +161,8 @@ it("a SQLite service is deployed behind a proxy, migrates, fails over, is restor
   await untilBackedUp();
 
   await follow("Restore the backup");
-  const earlier = machines.localize("n1", "/var/backups/earlier/app/app.db");
-  expect(seatsIn(earlier)).toBe("1A,1B");
+  const restored = machines.localize("n1", "/var/backups/restored/app/app.db");
+  expect(seatsIn(restored)).toBe("1A,1B,1C");
   await followIn("backup-restore.md", "Restore a cluster");
   await untilAllVote(machines);
   await sell("1D");
