@@ -69,7 +69,7 @@ export class WalFile {
   }
 
   get hasRestarted(): boolean {
-    return generationOf(this.#descriptor)?.salt !== this.#generation.salt;
+    return !isSameGeneration(generationOf(this.#descriptor), this.#generation);
   }
 
   /** Some ciphers take the checksums before they encrypt. Such a file is replicated as a plain one. */
@@ -120,7 +120,7 @@ export class WalFile {
     if (hasCommit && (first?.to.offset !== to.offset || `${first.to.sums}` !== `${to.sums}`))
       return undefined;
     let last: WalCursor = commits.at(-1) ?? known.cursor;
-    if (now.salt !== generation.salt) {
+    if (!isSameGeneration(now, generation)) {
       const isCheckpointed = [...(commits.at(-1)?.pages ?? [])].every(
         ([offset, page]) =>
           typeof page !== "number" && page.equals(readDatabase(offset, page.length)),
@@ -202,6 +202,14 @@ function generationOf(descriptor: number): Generation | undefined {
   if (!hasSums(header, 24, sums) || pageSize < 512 || 65_536 % pageSize !== 0) return undefined;
   const start = { offset: HEADER_BYTES, sums };
   return { salt: header.readBigUInt64BE(16), pageSize, isLittleEndian, start };
+}
+
+/**
+ * Until the first commit, each writer writes the header again, with the same salt but with its own
+ * count of restarts. The frames' checksums continue that of the header.
+ */
+function isSameGeneration(one: Generation | undefined, other: Generation): boolean {
+  return one?.salt === other.salt && `${one.start.sums}` === `${other.start.sums}`;
 }
 
 function hasSums(bytes: Buffer, at: number, [first, second]: Position["sums"]): boolean {

@@ -6,6 +6,7 @@ import Libsql from "libsql";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { Writers } from "../../../pkg/files/thread/writers.js";
+import { seededRandom } from "../../../pkg/simulation/index.js";
 import { ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { override } from "../../simulation/accidents/override.js";
@@ -127,6 +128,73 @@ describe("a database in WAL mode", () => {
     expect(db.prepare("SELECT sum(n) FROM t").pluck().get()).toBe(1);
     expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([1]);
   });
+
+  it("FS-9 has the commits after another connection has restarted the WAL file, and rolled back", async () => {
+    const { leader, follower } = await pair();
+    const db = connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`);
+    // The header has the writer's own count of restarts, which its checksum covers.
+    for (let n = 0; n < 3; n += 1)
+      db.exec("PRAGMA wal_checkpoint(RESTART); UPDATE t SET note = randomblob(9) WHERE id = 0");
+    const spill = "PRAGMA cache_size = 5; BEGIN; UPDATE t SET n = 7; ROLLBACK";
+    connect(leader, `PRAGMA wal_checkpoint(RESTART); ${spill}`);
+    await leader.commit();
+    db.exec("UPDATE t SET n = 1 WHERE id = 1");
+    await leader.commit();
+    expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([1]);
+  });
+
+  it.for(Array.from({ length: runsOf(80) }, (_, seed) => seed))(
+    "FS-9 has what SQLite has, whatever several connections do to the WAL file: seed %i",
+    async (seed) => {
+      const random = seededRandom(seed);
+      const pick = (items) => items[random.below(items.length)];
+      const { leader, follower } = await pair();
+      const open = () => connect(leader, "PRAGMA cache_size = 5; PRAGMA wal_autocheckpoint = 0");
+      const rows = ROWS.replace("4999", "999");
+      const size = pick([512, 4096]);
+      const reader = connect(
+        leader,
+        `PRAGMA page_size = ${size}; PRAGMA journal_mode = WAL; ${rows}`,
+      );
+      const writers = [open(), open()];
+      const maybeCut = () => pick([true, false]) && leader.commit();
+      const update = () =>
+        `UPDATE t SET n = n + 1 WHERE id % ${pick([2, 100, 1000])} = ${pick([0, 1])}`;
+      const checkpoint = () => `PRAGMA wal_checkpoint(${pick(["PASSIVE", "RESTART", "TRUNCATE"])})`;
+      const spill = (begin: string, end: string) => async (db) => {
+        db.exec(`${begin}; UPDATE t SET n = n + 7`);
+        await maybeCut();
+        db.exec(end);
+      };
+      const steps = [
+        (db) => db.exec(update()),
+        (db) => db.exec(checkpoint()),
+        (db) => db.exec(`${checkpoint()}; ${update()}`),
+        (db) => db.exec("INSERT INTO t VALUES (NULL, 1, zeroblob(9000))"),
+        (db) => db.exec("DELETE FROM t WHERE id > 999; VACUUM"),
+        (db) => db.exec(`PRAGMA journal_size_limit = ${pick([-1, 0, 30_000])}`),
+        spill("BEGIN", "ROLLBACK"),
+        spill("PRAGMA wal_checkpoint(RESTART); BEGIN", "ROLLBACK"),
+        spill("BEGIN", "UPDATE t SET n = n + 1; COMMIT"),
+        (db) => spill(`BEGIN; ${update()}; SAVEPOINT s`, `ROLLBACK TO s; ${update()}; COMMIT`)(db),
+        () => writers.splice(pick([0, 1]), 1, open())[0].close(),
+        async function dieBeforePublishing(db) {
+          const index = fs.readFileSync(leader.at(`${NAME}-shm`));
+          open().exec(update()).close();
+          await maybeCut();
+          fs.writeFileSync(leader.at(`${NAME}-shm`), index, { flag: "r+" });
+          db.exec(update());
+        },
+      ];
+      const sql = "SELECT count(*), total(n), total(id * n) FROM t";
+      for (let step = 0; step < 60; step += 1) {
+        await pick(steps)(pick(writers));
+        if (pick([true, false, false])) continue;
+        await leader.commit();
+        expect(await query(follower, sql), `step ${step}`).toEqual(reader.prepare(sql).raw().get());
+      }
+    },
+  );
 
   it("FS-9 may be encrypted", async () => {
     const { leader, follower } = await pair();
