@@ -1,73 +1,22 @@
-import { randomBytes } from "node:crypto";
-import { appendFileSync, rmSync, statSync } from "node:fs";
-import path from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { Server } from "../../harness/served.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import {
+  expectNoWaitForUploads,
+  startUploads,
+  timed,
+  writeSource,
+} from "../../harness/large-uploads.js";
+import { repetition } from "../../support/lane-sampling.js";
 
-const MIB = 2 ** 20;
-const APPLICATION = `const fs = require("fs"), { SOURCE, PORT } = process.env;
-  const UPLOADS = {
-    stream: (file, done) => fs.createReadStream(SOURCE).pipe(fs.createWriteStream(file)).on("finish", done),
-    rename: (file, done) => fs.rename(SOURCE, file, done),
-    copyFile: (file, done) => fs.promises.copyFile(SOURCE, file, fs.constants.COPYFILE_EXCL).then(done),
-    writeFile: (file, done) => fs.readFile(SOURCE, (_, bytes) => fs.writeFile(file, bytes, done)),
-    renameSync: (file, done) => done(fs.renameSync(SOURCE, file)),
-    ping: (_, done) => done(),
-  };
-  console.log("started", process.pid);
-  fs.mkdirSync("data", { recursive: true });
-  require("http").createServer(({ url }, response) => {
-    fs.writeFileSync("data/last", url);
-    UPLOADS[url.slice(1)]("data" + url, (error) => response.end(String(error ?? "ok")));
-  }).listen(PORT, "127.0.0.1");`;
-
-async function start(flags: readonly string[] = []): Promise<Server> {
-  const settings = { NORNICDB_FILES: "data", SOURCE: path.join(scratchDirectory(), "source") };
-  const server = await Server.create(settings, { "app.cjs": APPLICATION });
-  server.run(["node", "app.cjs"], flags);
-  await server.serves();
-  return server;
-}
-
-function writeSource({ settings }: Server, mib: number): void {
-  rmSync(settings.SOURCE, { force: true });
-  for (let at = 0; at < mib; at += 1) appendFileSync(settings.SOURCE, randomBytes(MIB));
-}
-
-async function timed(server: Server, name: string): Promise<number> {
-  const startMs = performance.now();
-  expect(await (await server.request(`/${name}`)).text()).toBe("ok");
-  return performance.now() - startMs;
-}
-
-it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }, async () => {
-  const server = await start();
-  const [large, small] = repeated([32, 32], [1_024, 128]);
-  const sizes = { stream: large, rename: large, copyFile: small, writeFile: small };
-  for (const [name, mib] of Object.entries(sizes)) {
-    writeSource(server, mib);
-    let isDone = false;
-    const upload = timed(server, name).finally(() => (isDone = true));
-    let waitMsMax = 0;
-    for (; !isDone; await sleep(10)) waitMsMax = Math.max(waitMsMax, await timed(server, "ping"));
-    // A share of the upload's own time also holds on a busy machine.
-    expect.soft(waitMsMax, name).toBeLessThan(repeated((await upload) / 2, 1_000));
-  }
-  await server.current.signal("SIGKILL");
-  rmSync(server.at("data"), { recursive: true });
-  await server.run(["node", "app.cjs"]).prints("started");
-  for (const [name, mib] of Object.entries(sizes))
-    expect(statSync(server.at(`data/${name}`)).size, name).toBe(mib * MIB);
-});
+// A share of the upload's own time also holds on a busy machine. The chaos test has the bound of 1 s.
+it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }, () =>
+  expectNoWaitForUploads({ stream: 32, rename: 32, copyFile: 32, writeFile: 32 }, (ms) => ms / 2),
+);
 
 it("RN-9 a health check that waits for a cut restarts nothing", {
   ...repetition(),
   timeout: 600_000,
 }, async () => {
-  const server = await start(["--health-path", "/ping", "--hang-timeout", "1s"]);
+  const server = await startUploads(["--health-path", "/ping", "--hang-timeout", "1s"]);
   writeSource(server, 1_024);
   await timed(server, "renameSync");
   await server.serves();
