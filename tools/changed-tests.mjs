@@ -31,6 +31,11 @@ export const LIBRARY = [
 const SQLITE = ["sqlite", "hrana", "test/compat/", "test/integration/library/"];
 /** An application under `run` or the preload. It loads the whole library, and the programs. */
 const APPLICATION = ["sqlite/run", "sqlite/preload"];
+const FILES = [
+  ...["pkg/files/", "simulation/files", "compat/supervised-application"],
+  ...under("sqlite", "files- run write-guard"),
+  ...under("test/chaos", "responses run.test soak-files uploads"),
+];
 const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")];
 /** Every test runs through these, or on their output. */
 const SHARED = [
@@ -54,7 +59,7 @@ export const AREAS = [
   ["pkg/database/", QUERIES],
   ["pkg/storage/", [...QUERIES, "storage", "region", "test/compat/", "test/guarantees/"]],
   ["pkg/hrana/", ["sqlite", "hrana"]],
-  ["pkg/files/", ["simulation/files", "sqlite/files-", "sqlite/run"]],
+  ["pkg/files/", FILES],
   ["pkg/sqlite/", SQLITE],
   ["pkg/wiring/sqlite/", SQLITE],
   ["pkg/supervisor/", ["supervisor", ...APPLICATION]],
