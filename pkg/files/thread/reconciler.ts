@@ -86,6 +86,7 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
     return "done";
   } catch (error) {
     if (error instanceof Superseded || attempt.signal.aborted) throw error;
+    deps.replica.throwIfClosed();
     if (error instanceof ChangedMeanwhile) return "later";
     const kind = steps.includes("write") ? "unwritable" : "skipped";
     faults.set(at.file, { kind, path: nameOf(at), cause: messageOf(error) });
@@ -129,9 +130,11 @@ async function inspect(deps: MemberDeps, at: Place, pause: Pause): Promise<Found
   if (recorded?.content && hasStamp) return found(recorded.content);
   const { mode, mtimeMs, ...rest } = describe(at.file, stats);
   return FileImage.use(at.file, async (image) => {
+    const has = async (one: FileContent | undefined): Promise<boolean> =>
+      isRegular(one) && one.size === image.size && image.beginsWith(one, pause);
     for (const one of [logged?.content, recorded?.states ? undefined : recorded?.content])
-      if (isRegular(one) && one.size === image.size && (await image.beginsWith(one, pause)))
-        return found({ ...one, mode, mtimeMs });
+      if (one && (await has(one))) return found({ ...one, mode, mtimeMs });
+    if (await has(recorded?.former)) return found(recorded?.content);
     if (recorded?.states?.includes(await stateOf(image, pause))) return found(recorded.content);
     return found({ ...rest, mode, mtimeMs, data: LOCAL });
   });
@@ -191,18 +194,18 @@ async function write(
     else if (disk !== undefined) removeContent(file);
     return;
   }
-  const beforeOverwrite = (states: readonly number[] = []): void => {
+  const beforeOverwrite = (states: readonly number[] = [], former?: FileContent): void => {
     const { index, source } = logged as LoggedFile;
     const patching = { kind: "file", mode: 0, mtimeMs: 0, size: 0, data: PATCHING } as const;
     // With an earlier index, so that it never counts as an edit of the log's version.
-    record.set(at, { index: index - 1, source, content: patching, stamp: "", states });
+    record.set(at, { index: index - 1, source, content: patching, stamp: "", states, former });
   };
   powerLoss.forgetStop();
   if (isAlone && isObsolete && canPatch(found, content)) {
     const writes = () => replica.files.writesSince(content, recorded.index);
     const states = await patchStates(file, content, writes(), pause);
     beforeReplace();
-    beforeOverwrite(states);
+    beforeOverwrite(states, recorded.content);
     return patchContent(file, content, writes(), pause);
   }
   createParents(at.listed.absolute, at.path);

@@ -16,6 +16,8 @@ export interface RecordedFile {
   readonly stamp: string;
   /** During a patch in place: see `patchStates`. */
   readonly states?: readonly number[];
+  /** During a patch in place: what the file has until its size is set. */
+  readonly former?: FileContent | undefined;
 }
 
 /** A stamp that does not stand for the content yet matches no file, but still has the inode. */

@@ -51,6 +51,11 @@ export class ReplicaAccess {
     }
   }
 
+  /** A query of a closed connection fails with the driver's own error. @throws Superseded */
+  throwIfClosed(): void {
+    this.#current();
+  }
+
   close(): void {
     this.#open?.connection.close();
     this.#open = undefined;

@@ -221,6 +221,30 @@ describe("no file is lost", () => {
     expect(follower.setAside().map((one) => one === left)).toEqual(Array(count).fill(true));
   });
 
+  it("FS-1 a patch that a new replica interrupts at any write is repeated, and sets nothing aside", async () => {
+    const { writesSince } = LoggedFiles.prototype;
+    for (let [point, passed] = [1, 1]; point <= passed; point += 1) {
+      const { leader, follower } = await pair({ "data/a": Buffer.alloc(1_000_000, "a") });
+      follower.stop();
+      fs.appendFileSync(leader.at("data/a"), "b".repeat(9_000));
+      await leader.commit();
+      passed = 0;
+      const restore = override(LoggedFiles.prototype, {
+        *writesSince(...args) {
+          for (const write of writesSince.apply(this, args)) {
+            yield write;
+            if (++passed === point) follower.member.closeReplica();
+          }
+        },
+      });
+      await follower.open().idle().finally(restore);
+      expect([passed > 1, (await follower.member.status()).faults]).toEqual([true, []]);
+      await follower.drain();
+      expect(follower.tree()["data/a"] === leader.tree()["data/a"]).toBe(true);
+      expect(follower.setAside().length, `write ${point}`).toBe(0);
+    }
+  });
+
   it("FS-1 a version whose entry a restore has dropped is set aside", async () => {
     const { follower } = await pair({ "data/a": "before the restore", "data/b": "b" });
     follower.stop();
