@@ -93,6 +93,7 @@ export class CommandInstance implements Instance {
   }
 
   signal(signal: NodeJS.Signals): void {
+    if (signal === "SIGTERM" || signal === "SIGINT") this.#check?.disconnect();
     this.#processes.signal(signal);
   }
 
