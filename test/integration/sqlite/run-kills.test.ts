@@ -3,76 +3,26 @@
 import { readFileSync, rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { requires } from "../../harness/prerequisites.js";
-import { type Instance, missingFrom, STORES, Stores } from "../../harness/stores.js";
+import { STYLES, surviveInCluster, surviveOnOneNode } from "../../harness/store-kills.js";
+import { missingFrom, STORES, Stores } from "../../harness/stores.js";
 import { isRunning, Machine, POLLS, type Program } from "../../harness/supervised.js";
 import { until } from "../../harness/until.js";
-import { repeated, repetition, scaled } from "../../support/lane-sampling.js";
+import { repetition } from "../../support/lane-sampling.js";
 
-const STYLES = [
-  "WAL",
-  "WAL, two processes",
-  "WAL, a second writer dies",
-  "WAL, exclusive",
-  "WAL, size limit",
-  "WAL, truncated",
-  "WAL, vacuumed",
-  "WAL, reopened",
-  "WAL, spills",
-  "WAL, encrypted",
-  "rollback",
-  "rollback, exclusive",
-  "rollback, encrypted",
-  "LevelDB",
-  "replaced file",
-  "rotated log",
-  "index and photos",
-];
 /** A single WAL database is followed without a suspension, so each style also runs alone. */
-const CASES = [
-  { title: "all styles at once", styles: STYLES },
-  ...STYLES.map((style) => ({ title: style, styles: [style] })),
-];
-/** With six kills in a round, the full scale has 216. */
-const ROUNDS = scaled(1, 2);
-
-const KILLS = {
-  /** In a cluster, another member runs the next instance. A single node continues with its disk. */
-  async member(instance: Instance) {
-    await instance.killMember();
-    instance.machine.run(STORES);
-  },
-  /** The same member runs the next instance. */
-  async instance(instance: Instance) {
-    instance.kill();
-  },
-  /** The next instance has only what the log has. */
-  async volume(instance: Instance) {
-    await instance.killMember();
-    rmSync(instance.machine.at("stores"), { recursive: true });
-    instance.machine.run(STORES);
-  },
-};
-
-async function survive(stores: Stores, kills: readonly (keyof typeof KILLS)[]): Promise<void> {
-  for (const machine of stores.machines) machine.run(STORES);
-  let instance = await stores.next();
-  for (let round = 0; round < ROUNDS; round += 1)
-    for (const kill of kills) {
-      await stores.advance(instance);
-      await KILLS[kill](instance);
-      instance = await stores.next();
-    }
-}
-
 describe("each store has what preceded a commit", requires("linux", "sqlite3", "strace"), () => {
-  for (const { title, styles } of CASES) {
-    it(`in a cluster: ${title}`, repetition(title !== "WAL"), async () => {
-      const stores = await Stores.create("raft", styles);
-      await survive(stores, repeated(["member"], ["member", "instance", "member", "member"]));
+  // In a cluster, this is a chaos test.
+  it("on one node: all styles at once", async () => {
+    await surviveOnOneNode(STYLES);
+  });
+
+  for (const style of STYLES) {
+    it(`in a cluster: ${style}`, repetition(style !== "WAL"), async () => {
+      await surviveInCluster([style]);
     });
 
-    it(`on one node: ${title}`, repetition(styles !== STYLES), async () => {
-      await survive(await Stores.create("standalone", styles), ["member", "volume"]);
+    it(`on one node: ${style}`, repetition(), async () => {
+      await surviveOnOneNode([style]);
     });
   }
 });
