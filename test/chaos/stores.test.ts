@@ -2,8 +2,8 @@ import { it } from "vitest";
 import { requires } from "../harness/prerequisites.js";
 import { STYLES, surviveInCluster } from "../harness/store-kills.js";
 
-// The members keep their default election timeout of 1 s. With all styles they occupy two cores, and
-// beside other tests a turn of 30 ms can wait that long for one.
+// The members keep their default election timeout of 1 s, and share two busy cores. A pause of
+// 100 ms of CPU time in all their threads at once deposes the leader.
 it(
   "each store has what preceded a commit, with all styles at once in a cluster",
   requires("linux", "sqlite3", "strace"),

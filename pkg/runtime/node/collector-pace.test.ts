@@ -37,16 +37,57 @@ const PROGRAM = `
   });
 `;
 
-it("collects less often during large writes, unless the process is short of memory", () => {
-  const { outputFiles } = buildSync({
-    stdin: { contents: PROGRAM, resolveDir: import.meta.dirname },
-    bundle: true,
-    platform: "node",
-    write: false,
+/** A worker begins a stream, and prints what its end has cost. It is idle until then. */
+const WORKER_PROGRAM = `
+  import { writeSync } from "node:fs";
+  import { constants, PerformanceObserver } from "node:perf_hooks";
+  import { isMainThread, Worker } from "node:worker_threads";
+  import { countWrite } from "./bulk-writes.ts";
+  import { paceCollector } from "./collector-pace.ts";
+  import { collectOnRequest } from "./garbage-collection.ts";
+  if (isMainThread) {
+    let calls = 0;
+    paceCollector(0, () => (calls++ === 0 ? Infinity : 0));
+    new Worker(process.env.SOURCE, { eval: true });
+  } else {
+    let forced = 0;
+    const alive = setTimeout(() => process.exit(1), 60_000);
+    const report = () => {
+      const modules = process.moduleLoadList.filter((name) => name.includes("undici"));
+      writeSync(1, JSON.stringify({ forced, modules }));
+      clearTimeout(alive);
+    };
+    new PerformanceObserver((list) => {
+      const isFirst = forced === 0;
+      for (const { detail } of list.getEntries())
+        forced += detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR && detail.flags !== 0;
+      if (isFirst && forced > 0) setImmediate(report);
+    }).observe({ entryTypes: ["gc"] });
+    collectOnRequest();
+    countWrite(4 * 1024 * 1024);
+  }
+`;
+
+function bundle(contents) {
+  const stdin = { contents, resolveDir: import.meta.dirname };
+  return buildSync({ stdin, bundle: true, platform: "node", write: false }).outputFiles[0].text;
+}
+
+it("pauses a thread for one collection at the end of large writes, and keeps none alive", () => {
+  const SOURCE = bundle(WORKER_PROGRAM);
+  const output = execFileSync(process.execPath, {
+    input: SOURCE,
+    env: { SOURCE },
+    timeout: 90_000,
   });
+  expect(JSON.parse(`${output}`)).toEqual({ forced: 1, modules: [] });
+});
+
+it("collects less often during large writes, unless the process is short of memory", () => {
+  const input = bundle(PROGRAM);
   const collections = (...given: [write: number, limit: number, held: number]): number => {
     const env = { CASE: JSON.stringify(given) };
-    return Number(execFileSync(process.execPath, { input: outputFiles[0].text, env }));
+    return Number(execFileSync(process.execPath, { input, env }));
   };
   const paced = collections(MIB, 2 ** 40, 0);
   expect(collections(4_096, 2 ** 40, 0)).toBeGreaterThan(2 * paced);

@@ -3,8 +3,8 @@
  * that a stream of large values would start a major collection for each megabyte. While such a stream
  * lasts, and the process has memory to spare, the heaps may therefore grow further.
  */
-import { watchBulkWrites } from "./bulk-writes.js";
-import { collectAllThreads } from "./garbage-collection.js";
+import { endBulkWrites, watchBulkWrites } from "./bulk-writes.js";
+import { renewHeapLimit } from "./garbage-collection.js";
 import { anonymousBytes } from "./process-memory.js";
 import { setHeapGrowth } from "./thread-limits.js";
 
@@ -31,8 +31,8 @@ export function paceCollector(basePercent: number, limitBytes: () => number): vo
     clearInterval(timer);
     timer = undefined;
     setHeapGrowth(basePercent);
-    // A heap keeps the limit that it has computed until its next collection.
-    void collectAllThreads();
+    endBulkWrites();
+    renewHeapLimit();
   };
   watchBulkWrites(() => {
     quietPolls = 0;

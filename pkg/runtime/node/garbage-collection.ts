@@ -5,9 +5,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { BroadcastChannel } from "node:worker_threads";
+import { BroadcastChannel, isMainThread } from "node:worker_threads";
 import { ROOM_UP_TO } from "../../base/memory-plan.js";
-import { areBulkWritesWatched } from "./bulk-writes.js";
+import { whenBulkWritesEnd } from "./bulk-writes.js";
 import { anonymousBytes, processMemoryPlan } from "./process-memory.js";
 
 const CHANNEL = "nornic-replication:garbage-collection";
@@ -23,7 +23,15 @@ interface Request {
   readonly active: Int32Array;
 }
 
-let gc: ((options?: { readonly type: string; readonly flavor?: string }) => void) | undefined;
+type Collect = (options: { readonly type: string; readonly flavor?: string }) => void;
+
+let exposedGc: Collect | undefined;
+
+const gc: Collect = (options) => {
+  if (exposedGc === undefined) setFlagsFromString("--expose-gc");
+  exposedGc ??= runInNewContext("gc") as Collect;
+  exposedGc(options);
+};
 
 /** Keeps an allocation at the end of this thread's arena. */
 const pinned: Buffer[] = [];
@@ -43,8 +51,6 @@ let collectedNs = 0n;
 /** It changes a flag of V8, so use it only in a process that this package owns. */
 export function collectThisThread(): void {
   collectedNs = process.hrtime.bigint();
-  if (gc === undefined) setFlagsFromString("--expose-gc");
-  gc ??= runInNewContext("gc") as NonNullable<typeof gc>;
   pinEndOfArena();
   // An ordinary collection keeps the emptied pages in a pool for each thread.
   gc({ type: "major", flavor: "last-resort" });
@@ -53,11 +59,20 @@ export function collectThisThread(): void {
 }
 
 /**
+ * A heap keeps the limit that it has computed until its next collection. This is the shortest one,
+ * because the threads of all members run it at the same point of the log, and answer no heartbeat.
+ */
+export function renewHeapLimit(): void {
+  gc({ type: "major" });
+}
+
+/**
  * Makes the calling thread take part in the collections that other threads start.
  * @param trim - returns the freed memory to the kernel, which the requesting thread may do too early
  */
 export function collectOnRequest(trim?: () => void): void {
-  if (processMemoryPlan() === undefined && !areBulkWritesWatched()) return;
+  if (!isMainThread) whenBulkWritesEnd(renewHeapLimit);
+  if (processMemoryPlan() === undefined) return;
   const channel = new BroadcastChannel(CHANNEL);
   channel.onmessage = (event) => {
     const { sentNs, active } = (event as { readonly data: Request }).data;
