@@ -1,4 +1,3 @@
-import { BroadcastChannel, receiveMessageOnPort } from "node:worker_threads";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openQueryFixture } from "../../../test/support/query-fixture.js";
 import { openAuthenticated } from "../../../test/support/sql/bare-connection.js";
@@ -6,6 +5,7 @@ import { openSqlFixture } from "../../../test/support/sql/sql-fixture.js";
 import { byteBudget } from "../../base/index.js";
 import { planMemory } from "../../base/memory-plan.js";
 import { processMemoryPlan, setProcessMemoryPlan } from "../../runtime/node/process-memory.js";
+import { timesRaised } from "../../runtime/node/thread-signals.js";
 
 const MIB = 1024 * 1024;
 /** It never refuses or measures, so a statement starts no collection while it runs. */
@@ -15,21 +15,10 @@ const TEXT = "x".repeat(100_000);
 /** Sets the budget of the process, and returns a count of the collections that were started since. */
 function watchCollections(budgetBytes: number): () => number {
   const previous = processMemoryPlan();
-  const channel = new BroadcastChannel("nornic-replication:garbage-collection");
   setProcessMemoryPlan({ ...planMemory(512 * MIB), budgetBytes });
-  onTestFinished(() => {
-    setProcessMemoryPlan(previous as never);
-    channel.close();
-  });
-  let count = 0;
-  // The event loop delivers some requests; the others are still queued when the test asks.
-  channel.onmessage = () => {
-    count += 1;
-  };
-  return () => {
-    while (receiveMessageOnPort(channel as never) !== undefined) count += 1;
-    return count;
-  };
+  onTestFinished(() => setProcessMemoryPlan(previous as never));
+  const before = timesRaised("collect");
+  return () => timesRaised("collect") - before;
 }
 
 // The store collects too, while it applies the command, so the tests count before the commit.

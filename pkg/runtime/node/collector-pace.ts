@@ -3,10 +3,10 @@
  * that a stream of large values would start a major collection for each megabyte. While such a stream
  * lasts, and the process has memory to spare, the heaps may therefore grow further.
  */
-import { endBulkWrites, watchBulkWrites } from "./bulk-writes.js";
 import { renewHeapLimit } from "./garbage-collection.js";
 import { anonymousBytes } from "./process-memory.js";
 import { setHeapGrowth } from "./thread-limits.js";
+import { enableThreadSignals, onSignal, raiseSignal } from "./thread-signals.js";
 
 const POLL_MS = 100;
 /** A stream ends after this many polls without a report. */
@@ -31,10 +31,11 @@ export function paceCollector(basePercent: number, limitBytes: () => number): vo
     clearInterval(timer);
     timer = undefined;
     setHeapGrowth(basePercent);
-    endBulkWrites();
+    raiseSignal("end of bulk writes");
     renewHeapLimit();
   };
-  watchBulkWrites(() => {
+  enableThreadSignals();
+  onSignal("bulk write", () => {
     quietPolls = 0;
     // Without this margin, the process would alternate between the two factors.
     if (timer !== undefined || anonymousBytes() > 0.75 * ceilingBytes()) return;

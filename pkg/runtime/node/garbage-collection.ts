@@ -5,23 +5,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { BroadcastChannel, isMainThread } from "node:worker_threads";
+import { isMainThread } from "node:worker_threads";
 import { ROOM_UP_TO } from "../../base/memory-plan.js";
-import { whenBulkWritesEnd } from "./bulk-writes.js";
 import { anonymousBytes, processMemoryPlan } from "./process-memory.js";
+import { onSignal, raiseSignal, sharedCounters, timesRaised } from "./thread-signals.js";
 
-const CHANNEL = "nornic-replication:garbage-collection";
 const ARENA_BYTES = 64 * 1024 * 1024;
 const BLOCK_BYTES = 4 * 1024 * 1024;
 const POLL_MS = 10;
 /** A thread that is still collecting after this many polls is not waited for. */
 const POLLS_MAX = 100;
-
-interface Request {
-  readonly sentNs: bigint;
-  /** Element 0 counts the threads that are collecting. */
-  readonly active: Int32Array;
-}
 
 type Collect = (options: { readonly type: string; readonly flavor?: string }) => void;
 
@@ -45,12 +38,12 @@ function pinEndOfArena(): void {
   pinned[0] = blocks.at(-1) as Buffer;
 }
 
-/** When this thread last began to collect. */
-let collectedNs = 0n;
+/** The requests that preceded this thread's last collection. */
+let servedRequests = 0;
 
 /** It changes a flag of V8, so use it only in a process that this package owns. */
 export function collectThisThread(): void {
-  collectedNs = process.hrtime.bigint();
+  servedRequests = timesRaised("collect");
   pinEndOfArena();
   // An ordinary collection keeps the emptied pages in a pool for each thread.
   gc({ type: "major", flavor: "last-resort" });
@@ -59,41 +52,36 @@ export function collectThisThread(): void {
 }
 
 /**
- * A heap keeps the limit that it has computed until its next collection. This is the shortest one,
- * because the threads of all members run it at the same point of the log, and answer no heartbeat.
+ * A heap keeps the limit that it has computed until its next collection. An ordinary collection is
+ * used because it is quick: all threads of all members may run it at once, and delay their heartbeats.
  */
 export function renewHeapLimit(): void {
   gc({ type: "major" });
 }
 
 /**
- * Makes the calling thread take part in the collections that other threads start.
+ * Makes the calling thread take part in the collections that other threads start: at the end of large
+ * writes, and when the process nears its memory budget.
  * @param trim - returns the freed memory to the kernel, which the requesting thread may do too early
  */
 export function collectOnRequest(trim?: () => void): void {
-  if (!isMainThread) whenBulkWritesEnd(renewHeapLimit);
-  if (processMemoryPlan() === undefined) return;
-  const channel = new BroadcastChannel(CHANNEL);
-  channel.onmessage = (event) => {
-    const { sentNs, active } = (event as { readonly data: Request }).data;
-    // Requests accumulate while the thread is busy.
-    if (sentNs < collectedNs) return;
-    Atomics.add(active, 0, 1);
+  if (!isMainThread) onSignal("end of bulk writes", renewHeapLimit);
+  const collecting = sharedCounters()?.collecting;
+  if (collecting === undefined) return;
+  onSignal("collect", () => {
+    if (servedRequests === timesRaised("collect")) return;
+    Atomics.add(collecting, 0, 1);
     collectThisThread();
     trim?.();
-    Atomics.sub(active, 0, 1);
-  };
-  channel.unref();
+    // The count may have been reset meanwhile.
+    if (Atomics.sub(collecting, 0, 1) <= 0) Atomics.add(collecting, 0, 1);
+  });
 }
 
 /** Asks the other threads to collect, and collects in this one. */
-function startCollection(): Request["active"] {
-  const active = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  const channel = new BroadcastChannel(CHANNEL);
-  channel.postMessage({ sentNs: process.hrtime.bigint(), active } satisfies Request);
-  channel.close();
+function startCollection(): void {
+  raiseSignal("collect");
   collectThisThread();
-  return active;
 }
 
 /**
@@ -101,11 +89,15 @@ function startCollection(): Request["active"] {
  * only in a process that this package owns.
  */
 export async function collectAllThreads(): Promise<void> {
-  const active = startCollection();
+  startCollection();
+  const collecting = sharedCounters()?.collecting;
+  if (collecting === undefined) return;
   for (let polls = 0; polls < POLLS_MAX; polls += 1) {
     await sleep(POLL_MS);
-    if (Atomics.load(active, 0) === 0) return;
+    if (Atomics.load(collecting, 0) <= 0) return;
   }
+  // A thread that was terminated in its collection must not delay every later one.
+  Atomics.store(collecting, 0, 0);
 }
 
 /**

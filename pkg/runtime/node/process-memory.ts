@@ -3,12 +3,14 @@ import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import type { MemoryPlan } from "../../base/memory-plan.js";
+import { enableThreadSignals } from "./thread-signals.js";
 
 const PLAN_KEY = "nornic-replication:memory-plan";
 
 /** Applies a plan to all threads that start later. Only for a process that this package owns. */
 export function setProcessMemoryPlan(plan: MemoryPlan): void {
   setEnvironmentData(PLAN_KEY, plan);
+  enableThreadSignals();
 }
 
 export function processMemoryPlan(): MemoryPlan | undefined {
