@@ -47,4 +47,5 @@ export const SHORT_CHAOS = {
   "soak-files": { MINUTES: 1.5, only: "lose nothing" },
   sqlite: { WRITES: 2_000, MIB: 32, only: "generated writes|catches up" },
   "sqlite-transactions": { TRANSACTIONS: 600, ROUNDS: 3, only: "raft" },
+  uploads: { DIRECTORY: "/dev/shm" },
 };

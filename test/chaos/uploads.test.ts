@@ -1,7 +1,12 @@
-/** Measures real time, so it needs the machine for itself. */
+/**
+ * Measures real time, so it needs the machine for itself. A response also waits for its own commit, so
+ * a disk fails this test if its syncs are slow while the kernel writes back the uploaded files.
+ */
 
-import { it } from "vitest";
+import { it, vi } from "vitest";
 import { expectNoWaitForUploads } from "../harness/large-uploads.js";
+
+if (process.env.CHAOS_DIRECTORY !== undefined) vi.stubEnv("TMPDIR", process.env.CHAOS_DIRECTORY);
 
 it("HO-4 no response waits more than 1 s for an upload of 1 GiB", () =>
   expectNoWaitForUploads(
