@@ -30,6 +30,8 @@ export class Changes {
   readonly pending = new Map<string, number>();
   /** Only while the application has the disk is the loss of a directory an error. */
   isRunning = false;
+  /** How often a listed directory, or a mount below one, was found to be another. */
+  replacements = 0;
   onEvent = (): void => {};
   readonly #deps: ChangesDeps;
   #reported = new Map<string, number>();
@@ -80,12 +82,12 @@ export class Changes {
 
   /** Finds what gives no event. @throws LostDirectory */
   poll({ withMounts }: { readonly withMounts: boolean }): void {
-    const { directories, replica } = this.#deps;
+    const { directories } = this.#deps;
     for (const root of directories.active) {
       const change = orUndefined(() => root.poll());
       if (change === undefined) continue;
       if (change === "changed") this.report(root.absolute, true);
-      else this.reportAll();
+      else this.#noteReplacement();
       if (change === "lost" || (change === "removed" && !this.isRunning)) root.isTrusted = false;
       if (change === "lost" && this.isRunning)
         throw new LostDirectory(root.name, "was moved, unmounted or replaced by a link");
@@ -93,10 +95,9 @@ export class Changes {
     }
     if (!withMounts && directories.mounts.size === 0) return;
     for (const at of directories.pollMounts().flatMap((one) => directories.placeAt(one) ?? [])) {
-      this.reportAll();
-      const kind = replica.files.get(at)?.content?.kind;
-      const hadFiles = kind === "directory" ? replica.files.pathsBelow(at).length > 0 : kind;
-      if (this.isRunning && hadFiles) throw new LostDirectory(nameOf(at), "has another mount");
+      this.#noteReplacement();
+      if (this.isRunning && this.#hadFiles(at))
+        throw new LostDirectory(nameOf(at), "has another mount");
     }
   }
 
@@ -172,6 +173,19 @@ export class Changes {
       await visit(directories.placeAt(one));
     }
     for (const one of unseen) await visit(directories.placeAt(one));
+  }
+
+  #noteReplacement(): void {
+    this.replacements += 1;
+    this.reportAll();
+  }
+
+  /** Also those that the log does not have yet, on which a commit may depend. */
+  #hadFiles(at: Place): boolean {
+    const { files } = this.#deps.replica;
+    const kind = files.get(at)?.content?.kind;
+    if (kind === "directory" ? files.pathsBelow(at).length > 0 : kind) return true;
+    return [...this.waiting()].some(([file]) => file.startsWith(`${at.file}/`));
   }
 
   /** True if the disk, the record and the log agree, as far as that is known without a read. */

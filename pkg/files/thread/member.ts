@@ -294,7 +294,7 @@ export class FileMember {
     return this.#state;
   }
 
-  /** An operation begins again if the replica is replaced under it. */
+  /** An operation begins again if the replica or a directory is replaced under it. */
   #exclusive<T>({ stay }: State, operation: () => Promise<T>): Promise<T> {
     const attempt = async (): Promise<T> => {
       for (;;) {
@@ -340,6 +340,7 @@ export class FileMember {
     following.seenIndex = undefined;
     following.noteLog();
     this.#changes.poll({ withMounts: true });
+    const { replacements } = this.#changes;
     const last = this.#lastInstance();
     const { index } = replica.files.totals();
     const isKept = (root: Root): boolean => root.isTrusted && !this.#wasEmptied(root);
@@ -359,6 +360,8 @@ export class FileMember {
     }
     for (const root of directories.roots) root.renewLock();
     this.#changes.poll({ withMounts: true });
+    // FS-5: the first cut would take what the other directory lacks for deleted.
+    if (this.#changes.replacements > replacements) throw new Superseded("a directory was replaced");
     directories.refuseShared();
     const [restless] = this.#changes.pending.keys();
     const fault = [...faults.values()].find(({ kind }) => kind === "unwritable");

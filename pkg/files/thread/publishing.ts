@@ -289,6 +289,8 @@ export class Publishing {
     waitedMs: (file: string) => number,
   ): boolean {
     const { changes, faults, following, replica } = this.#deps;
+    // FS-5: a loss is reported once, and a tick may have received it while this cut was read.
+    if (this.#failure !== undefined) throw this.#failure;
     invariant(changes.isRunning, "only the application's disk is published");
     const all = [...readings.values()];
     if (all.some(({ base }) => base > (following.seenIndex ?? 0)))

@@ -4,7 +4,7 @@ import { readMetadata } from "../../sqlite/file/metadata.js";
 import { CUTS_LEVEL } from "../../sqlite/format/files.js";
 import type { FilesHost } from "../protocol.js";
 
-/** The replica or the log's version has changed under an operation, which begins again. */
+/** The replica, the log's version or a directory has changed under an operation, which begins again. */
 export class Superseded extends Error {}
 
 /** This thread's connection to the replica, which a snapshot or an import can replace. */

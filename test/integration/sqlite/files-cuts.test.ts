@@ -13,6 +13,7 @@ import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { connectLocal, listenLocal } from "../../../pkg/runtime/node/local-socket.js";
 import { withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
+import { mountAt } from "../../harness/faults/volumes.js";
 import { requires } from "../../harness/prerequisites.js";
 import { until } from "../../harness/until.js";
 import { override } from "../../simulation/accidents/override.js";
@@ -310,6 +311,94 @@ describe("no deletion is guessed", () => {
     fs.symlinkSync(leader.at("moved"), leader.at("uploads/media"));
     expect((await leader.lead()).tree("uploads")).toEqual(UPLOADS[0]);
     expect(await leader.logged()).toEqual(["uploads/media/a"]);
+  });
+
+  /** Each prepares a disk before its start, and returns the fault. */
+  const LOSSES = [
+    ["a move", {}, (disk: Disk) => () => fs.renameSync(disk.at("uploads"), disk.at("moved"))],
+    ["an unmount", requires("namespaces"), (disk: Disk) => mountVolume(disk)],
+    ["a mount", requires("namespaces"), (disk: Disk) => () => void mountVolume(disk)],
+  ] as const;
+
+  function mountVolume(disk: Disk): () => void {
+    fs.mkdirSync(disk.at("uploads/media"), { recursive: true });
+    const unmount = mountAt(disk.at("uploads/media"), "-t", "tmpfs", "tmpfs");
+    onTestFinished(unmount);
+    return unmount;
+  }
+
+  async function leadWith(prepare: (disk: Disk) => () => void) {
+    const leader = new Disk(new FileLog(), {}, UPLOADS[1]);
+    const lose = prepare(leader);
+    leader.write("uploads/media/a", "a");
+    leader.write("uploads/b", "b");
+    return { leader: await leader.lead(), lose };
+  }
+
+  for (const [loss, options, prepare] of LOSSES) {
+    it(`FS-5 nor by ${loss} that is noticed beside a cut`, options, async () => {
+      limit({ unsentBytesMax: MIB });
+      const { leader, lose } = await leadWith(prepare);
+      leader.write("uploads/large", randomBytes(3 * MIB));
+      const noticed = Promise.withResolvers<void>();
+      leader.log.beforeSend = () => {
+        leader.log.beforeSend = () => {};
+        lose();
+        noticed.resolve(until("the loss is noticed", async () => leader.failures.length > 0));
+        return noticed.promise;
+      };
+      await expect(leader.commit()).rejects.toThrow(/nothing was deleted/);
+      await noticed.promise;
+      // The cut goes on meanwhile. A start would abort it.
+      await sleep(500);
+      await leader.lead();
+      expect(await leader.logged()).toEqual(["uploads/b", "uploads/media/a"]);
+      expect(leader.tree("uploads")).toEqual({ "uploads/b": "b", ...UPLOADS[0] });
+    });
+
+    it(`FS-5 nor by ${loss} while a start restores a file`, options, async () => {
+      // The start then has no reason to read the other file.
+      limit({ racyMs: -1_000 });
+      const { leader, lose } = await leadWith(prepare);
+      leader.stop();
+      fs.rmSync(leader.at("uploads/b"));
+      const { pids } = leader.writers;
+      // A pass asks for them between its scan and its first write.
+      leader.writers.pids = () => {
+        leader.writers.pids = pids;
+        lose();
+        return [];
+      };
+      await leader.lead();
+      expect(await leader.logged()).toEqual(["uploads/b", "uploads/media/a"]);
+      expect(leader.tree("uploads")).toEqual({ "uploads/b": "b", ...UPLOADS[0] });
+    });
+  }
+
+  it("FS-5 nor by an unmount while its first file is sent", requires("namespaces"), async () => {
+    const leader = new Disk(new FileLog(), {}, UPLOADS[1]);
+    const unmount = mountVolume(leader);
+    (await leader.lead()).write("uploads/media/a", "a");
+    leader.log.beforeSend = async () => {
+      leader.log.beforeSend = () => {};
+      unmount();
+      await sleep(2 * FILE_LIMITS.tickMs);
+    };
+    await expect(leader.commit()).rejects.toThrow(/has another mount/);
+    await expect.poll(() => leader.logged()).toEqual(["uploads/media/a"]);
+    expect((await leader.lead()).tree("uploads")).toEqual(UPLOADS[0]);
+  });
+
+  it("FS-5 a mount that hides nothing ends no instance", requires("namespaces"), async () => {
+    const { leader } = await pair({ "uploads/b": "b" }, UPLOADS[1]);
+    mountVolume(leader);
+    await leader.commit();
+    leader.write("uploads/media/a", "a");
+    await leader.commit();
+    expect([leader.failures, await leader.logged()]).toEqual([
+      [],
+      ["uploads/b", "uploads/media/a"],
+    ]);
   });
 
   it("FS-5 a directory that the application removes and creates again is replicated", async () => {
