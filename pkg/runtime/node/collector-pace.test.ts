@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { buildSync } from "esbuild";
 import { expect, it } from "vitest";
+import { bundleProgram } from "../../../test/harness/bundle-program.js";
 
 const MIB = 1024 * 1024;
 
@@ -68,13 +68,8 @@ const WORKER_PROGRAM = `
   }
 `;
 
-function bundle(contents) {
-  const stdin = { contents, resolveDir: import.meta.dirname };
-  return buildSync({ stdin, bundle: true, platform: "node", write: false }).outputFiles[0].text;
-}
-
 it("pauses a thread for one collection at the end of large writes, and keeps none alive", () => {
-  const SOURCE = bundle(WORKER_PROGRAM);
+  const SOURCE = bundleProgram(WORKER_PROGRAM, import.meta.dirname);
   const output = execFileSync(process.execPath, {
     input: SOURCE,
     env: { SOURCE },
@@ -84,7 +79,7 @@ it("pauses a thread for one collection at the end of large writes, and keeps non
 });
 
 it("collects less often during large writes, unless the process is short of memory", () => {
-  const input = bundle(PROGRAM);
+  const input = bundleProgram(PROGRAM, import.meta.dirname);
   const collections = (...given: [write: number, limit: number, held: number]): number => {
     const env = { CASE: JSON.stringify(given) };
     return Number(execFileSync(process.execPath, { input, env }));
