@@ -19,6 +19,7 @@ import { INTEGRATION_PARTS } from "./integration-parts.mjs";
  * @property {string[]} [files] - the tests or programs of a step that is not divisible. It runs
  *   whole after a change that selects one of them
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
+ * @property {Step} [abridged] - replaces it if one machine runs every step for every file
  */
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
@@ -47,12 +48,20 @@ const serverTests = (name) => ({
   environment: { TEST_PRECOMPILED: "1" },
 });
 
+const integrationPart = (whole, part) => ({
+  ...whole,
+  name: `${whole.name}/${part}`,
+  environment: { ...whole.environment, INTEGRATION_PART: part },
+  abridged: undefined,
+});
+
 const installed = (name, args, files = ["tools/try-package.mjs"]) => ({
   name,
   command: `run package -- ${args}`,
   files,
 });
 
+const INTEGRATION = serverTests("integration");
 const TUTORIAL = ["modes", "failover"].map((name) => `test/installed/tutorial-${name}.test.ts`);
 const FRAMEWORKS = ["test/installed/frameworks.test.ts"];
 const CLIENTS = ["test/chaos/clients.test.ts"];
@@ -66,7 +75,7 @@ export const CHECK_STEPS = [
   serverTests("scenario"),
   serverTests("guarantees"),
   serverTests("compat"),
-  serverTests("integration"),
+  { ...INTEGRATION, abridged: integrationPart(INTEGRATION, "abridged") },
   slowTests("unit"),
   { ...slowTests("simulation"), isBackground: true },
 ];
@@ -123,11 +132,7 @@ export function releaseSteps(root, isFull, isScheduled = false) {
 }
 
 function integrationSteps(whole) {
-  return INTEGRATION_PARTS.map((part) => ({
-    ...whole,
-    name: `${whole.name}/${part}`,
-    environment: { ...whole.environment, INTEGRATION_PART: part },
-  }));
+  return INTEGRATION_PARTS.map((part) => integrationPart(whole, part));
 }
 
 function chaosSteps(root, sizes) {

@@ -6,6 +6,7 @@ import { REPETITIONS } from "../test/harness/repetitions.js";
 import { repetitionsAmong } from "../test/harness/skip-repetitions.js";
 import { AREAS, filtersFor, LIBRARY } from "./changed-tests.mjs";
 import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
+import { INTEGRATION_PARTS, LONG_FILES } from "./integration-parts.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
 import { balancedShards } from "./test-times.mjs";
@@ -42,6 +43,22 @@ describe("shards", () => {
 
   it.each(["0/4", "5/4", "2"])("cannot be %s", (shard) => {
     expect(() => selectSteps(CHECK_STEPS, ["--shard", shard], ROOT)).toThrow("INDEX/COUNT");
+  });
+});
+
+describe("the long integration files", () => {
+  const partsOf = (steps, ...args: string[]) =>
+    selectSteps(steps, args, ROOT).steps.flatMap(({ name, environment }) =>
+      name.startsWith("integration") ? (environment.INTEGRATION_PART ?? "all") : [],
+    );
+
+  it("exist", () => expect(LONG_FILES.filter((file) => !FILES.includes(file))).toEqual([]));
+
+  it("are omitted only by a whole check on one machine", () => {
+    expect(partsOf(CHECK_STEPS)).toEqual(["abridged"]);
+    expect(partsOf(CHECK_STEPS, "integration")).toEqual(["all"]);
+    expect(partsOf(CHECK_STEPS, "--shard=1/4")).toEqual(["all"]);
+    expect(partsOf(releaseSteps(ROOT, false))).toEqual(INTEGRATION_PARTS);
   });
 });
 
