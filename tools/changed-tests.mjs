@@ -34,7 +34,7 @@ const APPLICATION = ["sqlite/run", "sqlite/preload"];
 const FILES = [
   ...["pkg/files/", "simulation/files", "compat/supervised-application"],
   ...under("sqlite", "files- run write-guard"),
-  ...under("test/chaos", "responses run.test soak-files stores uploads"),
+  ...under("test/chaos", "files- responses run.test soak-files stores uploads"),
 ];
 const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ operations/")];
 /** Every test runs through these, or on their output. */
