@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
+import { freePorts, loopback } from "../../cmd/testing/launcher/index.js";
 import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
 import { httpRequest } from "../harness/http-request.js";
 import { openGraph } from "../harness/library.js";
@@ -58,7 +59,7 @@ afterEach(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 async function startEmbedded(dataDir: string, settings: Record<string, string>): Promise<Node> {
-  const env = { ...settings, ...PLACEMENT, NORNICDB_HTTP_ADDR: "127.0.0.1:0" };
+  const env = { NORNICDB_HTTP_ADDR: "127.0.0.1:0", ...settings, ...PLACEMENT };
   const graph = await openGraph({ dataDir, env });
   return {
     url: graph.httpUrl as string,
@@ -79,6 +80,18 @@ async function startProcess(
 
 const startNode = repeated(startEmbedded, startProcess);
 
+const MEMBER_PORTS = new Set(
+  RELEASES.flatMap((release) =>
+    ["raft", "pair", "regions"].flatMap((name) => releasedJson<Member[]>(release, `${name}-nodes`)),
+  ).map(({ port }) => port),
+);
+
+/** On port 0, a listener could get the port of a member that has not started, and keep it. */
+async function clientAddress(): Promise<string> {
+  const [port] = await freePorts(1);
+  return MEMBER_PORTS.has(port) ? clientAddress() : loopback(port);
+}
+
 /**
  * Waits for a port that is in use, because member addresses are stored in the fixture and cannot
  * change.
@@ -92,7 +105,13 @@ async function start(
     try {
       const node = await (program ? startProcess : startNode)(
         dataDir,
-        { ...BOLT_AND_SQL, ...environment },
+        {
+          ...BOLT_AND_SQL,
+          NORNICDB_HTTP_ADDR: await clientAddress(),
+          NORNICDB_BOLT_ADDR: await clientAddress(),
+          NORNICDB_SQL_ADDR: await clientAddress(),
+          ...environment,
+        },
         program,
       );
       running.push(node);
