@@ -349,7 +349,7 @@ describe("no deletion is guessed", () => {
       };
       await expect(leader.commit()).rejects.toThrow(/nothing was deleted/);
       await noticed.promise;
-      // The cut goes on meanwhile. A start would abort it.
+      // The cut continues after the failure. Let it finish, because a start would abort it.
       await sleep(500);
       await leader.lead();
       expect(await leader.logged()).toEqual(["uploads/b", "uploads/media/a"]);
