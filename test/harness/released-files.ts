@@ -15,6 +15,7 @@ export const RELEASES = [
   "2ebc1935",
   "d287e9c5",
   "f225e28f",
+  "9f5e26487",
 ] as const;
 export type Release = (typeof RELEASES)[number];
 
@@ -32,6 +33,7 @@ export const RELEASE_LEVELS: Readonly<Record<Release, number>> = {
   "2ebc1935": 11,
   d287e9c5: 12,
   f225e28f: 13,
+  "9f5e26487": 14,
 };
 
 export const releasesFrom = (first: Release): readonly Release[] =>

@@ -33,13 +33,13 @@ export const APPLY_CHECKS_LEVEL = 9;
 export const ENCRYPTION_LEVEL = 14;
 
 /** The highest level that this version can apply. New clusters start at it. */
-export const LEVEL_NEWEST: number = 14;
+export const LEVEL_NEWEST: number = 15;
 
 /**
  * The lowest level at which this version writes: the previous release's newest, which every
  * admitted peer supports. A leader raises older data to it.
  */
-export const LEVEL_FLOOR = 13;
+export const LEVEL_FLOOR = 14;
 
 /** An application's own state machine may support less than `LEVEL_FLOOR`. */
 export function floorOf({ newest }: FormatInfo): number {
