@@ -1,13 +1,8 @@
 /** The content of a file as the log has it: for a database, with its WAL file applied. */
 
-import { createHash } from "node:crypto";
 import { closeSync, fstatSync, readlinkSync, type Stats } from "node:fs";
-import {
-  chunkAt,
-  FILE_BLOCK_BYTES,
-  FILE_CHUNK_BYTES,
-  type FileContent,
-} from "../../sqlite/format/files.js";
+import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
+import { FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
 import { ChangedMeanwhile, isPaged, openToRead, type Pause, readAt } from "./read-disk.js";
 import { type WalCursor, WalFile, type WalPages } from "./wal-file.js";
 
@@ -94,8 +89,6 @@ export class FileImage {
   }
 }
 
-export const chunkCount = (size: number): number => Math.ceil(size / FILE_CHUNK_BYTES);
-
 /** A file's content still lacks its `data`. */
 export function describe(file: string, stats: Stats): FileContent {
   const none = { mode: 0, mtimeMs: 0, size: 0, data: "" };
@@ -104,43 +97,4 @@ export function describe(file: string, stats: Stats): FileContent {
   if (stats.isDirectory()) return { kind: "directory", ...none, mode: mode | 0o700 };
   if (stats.isSymbolicLink()) return { kind: "link", ...none, data: readlinkSync(file) };
   return { kind: "file", mode, mtimeMs: Math.round(stats.mtimeMs), size: stats.size, data: "" };
-}
-
-export function hashOf(bytes: Uint8Array): string {
-  return createHash("sha256").update(bytes).digest("base64url");
-}
-
-/**
- * The share of these blocks in a patched file's digest. That is the XOR of 128 bits of each block's
- * SHA-256, taken with its offset, so a patch needs only the blocks that it changes.
- */
-export function sumOf(bytes: Buffer, offset: number): bigint {
-  let sum = 0n;
-  for (let at = 0; at < bytes.length; at += FILE_BLOCK_BYTES) {
-    const hash = createHash("sha256").update(`${offset + at} `);
-    const hex = hash.update(bytes.subarray(at, at + FILE_BLOCK_BYTES)).digest("hex");
-    sum ^= BigInt(`0x${hex.slice(0, 32)}`);
-  }
-  return sum;
-}
-
-/** Compares the chunks of a file, one by one, with a whole or patched content. */
-export class ContentCheck {
-  readonly #content: FileContent;
-  #sum = 0n;
-
-  constructor(content: FileContent) {
-    this.#content = content;
-  }
-
-  /** @returns false if they are known to differ */
-  add(number: number, bytes: Buffer): boolean {
-    if (this.#content.digest === undefined) return hashOf(bytes) === chunkAt(this.#content, number);
-    this.#sum ^= sumOf(bytes, number * FILE_CHUNK_BYTES);
-    return true;
-  }
-
-  get isComplete(): boolean {
-    return this.#sum.toString(16) === (this.#content.digest ?? "0");
-  }
 }

@@ -1,8 +1,9 @@
 /** FS-1: after an interrupted patch, tells the half-patched file from one that was changed since. */
 
 import { closeSync } from "node:fs";
+import { chunkCount, sumOf } from "../../sqlite/format/file-digest.js";
 import { FILE_BLOCK_BYTES, FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
-import { chunkCount, type FileImage, sumOf } from "./file-image.js";
+import type { FileImage } from "./file-image.js";
 import { openToRead, type Pause, readAt } from "./read-disk.js";
 
 /** A state is the low bits of a file's digest. */

@@ -19,10 +19,10 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { codeOf, systemError } from "../../runtime/node/system-error.js";
+import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
 import type { FileContent } from "../../sqlite/format/files.js";
 import { OWN_PREFIX } from "../listed-paths.js";
 import { randomName } from "../random-name.js";
-import { ContentCheck, chunkCount } from "./file-image.js";
 import { type Pause, statOf } from "./read-disk.js";
 import { sideFilesOf } from "./side-files.js";
 

@@ -1,12 +1,13 @@
 /** Reads what has changed in one regular file: by its WAL file, from its former end, or whole. */
 
+import { chunkCount, hashOf } from "../../sqlite/format/file-digest.js";
 import {
   FILE_BLOCK_BYTES,
   FILE_CHUNK_BYTES,
   type FileContent,
   nameOf,
 } from "../../sqlite/format/files.js";
-import { chunkCount, describe, type FileImage, hashOf } from "../disk/file-image.js";
+import { describe, type FileImage } from "../disk/file-image.js";
 import type { Pause } from "../disk/read-disk.js";
 import { belongsToDatabase } from "../disk/side-files.js";
 import type { WalCursor } from "../disk/wal-file.js";

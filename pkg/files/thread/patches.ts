@@ -1,5 +1,6 @@
 /** Turns what a cut has read of a file into changes against its logged version. */
 
+import { chunkCount, sumOf } from "../../sqlite/format/file-digest.js";
 import {
   chunkAt,
   FILE_BLOCK_BYTES,
@@ -7,7 +8,6 @@ import {
   type FileContent,
   type FilePatch,
 } from "../../sqlite/format/files.js";
-import { chunkCount, sumOf } from "../disk/file-image.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { ReplicaAccess } from "./replica-access.js";
 import type { Spool, Spooled } from "./spool.js";

@@ -3,8 +3,9 @@
 import type { Stats } from "node:fs";
 import { delay } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
+import { chunkCount, hashOf, sumOf } from "../../sqlite/format/file-digest.js";
 import { FILE_CHUNK_BYTES } from "../../sqlite/format/files.js";
-import { chunkCount, FileImage, hashOf, sumOf } from "../disk/file-image.js";
+import { FileImage } from "../disk/file-image.js";
 import { type Pause, statOf } from "../disk/read-disk.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps } from "./deps.js";

@@ -1,12 +1,12 @@
 import { crc32, inflateRawSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { sumOf } from "../../../pkg/files/disk/file-image.js";
 import type { Entry } from "../../../pkg/replication/ports/index.js";
 import { selectAll, withConnection } from "../../../pkg/sqlite/file/connection.js";
 import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
 import { decodeCommand, setCallerZone } from "../../../pkg/sqlite/format/command.js";
 import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/format/execution.js";
+import { sumOf } from "../../../pkg/sqlite/format/file-digest.js";
 import { UTC } from "../../../pkg/sqlite/format/time-zone.js";
 import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
 import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
