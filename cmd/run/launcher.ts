@@ -64,7 +64,9 @@ export class CommandLauncher implements Launcher {
   }
 
   async prepare(term: number | undefined, signal: AbortSignal): Promise<void> {
-    const { files } = this.#deps;
+    const { files, hosted } = this.#deps;
+    // UP-8: an instance changes its files before any of its writes reaches the gate.
+    await hosted.node.floor.pass({ signal });
     await this.#lists.admit(term, files.service, () => files.prepare(term, signal));
     await this.#release?.beforeInstance();
     this.#hadDefect = this.#defect() !== undefined && (await this.#deps.hasTables());

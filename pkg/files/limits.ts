@@ -22,10 +22,7 @@ export const FILE_LIMITS = {
   /** A cut that nothing awaits follows a change by the first, and the last such cut by the second. */
   gatherMs: 100,
   intervalMs: 500,
-  /**
-   * How long such a cut puts off the removal of a directory, which a link may be about to replace.
-   * Below level 14, an open file or a database also misses the cuts of this time.
-   */
+  /** How long such a cut puts off the removal of a directory, which a link may be about to replace. */
   deferMs: 2_000,
   /** A stamp that was taken sooner after the change does not stand for the content. */
   racyMs: 2_000,

@@ -10,8 +10,6 @@ import { type FileSettings, isInside, type ListedPath, PathRules } from "./path-
 export { type FileSettings, isInside, type ListedPath, OWN_PREFIX } from "./path-rules.js";
 
 export class ListedPaths extends PathRules {
-  /** Below format level 14, the log has no `node_modules`, and members keep their own. */
-  omitsAllModules = false;
   readonly #dataDir: string;
   readonly #replicationDir: string;
   readonly #storeDir: string;
@@ -29,14 +27,7 @@ export class ListedPaths extends PathRules {
   }
 
   override isLeftOut(file: string): boolean {
-    return super.isLeftOut(file) || this.#isInNodeDirectory(file) || this.#isOmittedModule(file);
-  }
-
-  #isOmittedModule(file: string): boolean {
-    if (!this.omitsAllModules || !file.includes("node_modules")) return false;
-    // The application itself may be installed below node_modules.
-    const root = this.roots.find(({ absolute }) => isInside(file, absolute));
-    return file.slice(root?.absolute.length).split(path.sep).includes("node_modules");
+    return super.isLeftOut(file) || this.#isInNodeDirectory(file);
   }
 
   /** The data directory may also hold the application's files. */

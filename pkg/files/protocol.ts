@@ -25,8 +25,6 @@ export interface OutputSetup {
   readonly token: string;
   /** Of the leadership in which the instance starts. */
   readonly term: number;
-  /** False below the format level of held output. */
-  readonly isHolding: boolean;
   /** Of its `OutputState`. */
   readonly memory: BigInt64Array;
 }

@@ -65,8 +65,7 @@ export interface SupervisorDeps extends RuntimeDeps {
   onWriterLost(): void;
 }
 
-/** 0.9.0 omits `mayMigrate`. */
-type SurveyResponse = Report & SupervisorResponse & { readonly mayMigrate?: boolean };
+type SurveyResponse = Report & SupervisorResponse & { readonly mayMigrate: boolean };
 
 /** Runs the supervisor's core on a node. It responds to other members from its construction on. */
 export class Supervisor {

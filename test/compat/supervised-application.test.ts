@@ -5,20 +5,16 @@ import { cpSync, lstatSync, readdirSync, readFileSync, readlinkSync, rmSync } fr
 import path from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
+import { LINK_VERSION } from "../../pkg/sqlite/drivers/link/frames.js";
 import { clusterEnvironments } from "../harness/embedded-cluster.js";
 import { LAUNCHER, NORNICCTL } from "../harness/nornicd.js";
 import { requires } from "../harness/prerequisites.js";
 import { buildReleased } from "../harness/released.js";
-import {
-  PREVIOUS_RELEASE,
-  releasedJson,
-  releasesFrom,
-  unpackReleased,
-} from "../harness/released-files.js";
+import { PREVIOUS_RELEASE, releasedJson, unpackReleased } from "../harness/released-files.js";
 import { checkLedger, Machine, nextWriter } from "../harness/supervised.js";
-import { until } from "../harness/until.js";
 import { scratchDirectory } from "../support/sqlite/cluster.js";
 
+const PREVIOUS_LINK_VERSION = 5;
 const QUERIES = [
   "SELECT * FROM notes ORDER BY id",
   "SELECT sql FROM sqlite_schema WHERE name = 'notes'",
@@ -66,22 +62,19 @@ describe("the data of `run` of d287e9c5 opens intact", () => {
     unpackReleased(release, "run", machine.directory);
     const run = machine.run(["node", "-e", `${READER} setInterval(() => {}, 1000)`]);
     await run.prints("notes");
-    await nornicctl(machine, "upgrade", "finish");
     const script = machine.once(["node", "-e", `fs.appendFileSync("key", ", rotated")`]);
     expect(await script.exited, script.err).toBe(0);
     expect(await nornicctl(machine, "files", "list")).toMatch(/^key +file +15 bytes/m);
     expect(run.lines).toHaveLength(1);
   });
 
-  it("and its database becomes a listed one only at level 14", async () => {
+  it("and its database becomes a listed one", async () => {
     const named = { NORNICDB_DATA_DIR: "app.db.nornic" };
     const machine = new Machine(named);
     unpackReleased(release, "run", machine.directory);
     await nornicctl(machine, "sqlite", "leave");
     Object.assign(named, { NORNICDB_SQLITE_FILE: undefined, NORNICDB_FILES: "app.db" });
     const run = machine.run(["node", "-e", READER]);
-    await run.prints("no instance below format level 14");
-    await nornicctl(machine, "upgrade", "finish");
     expect(await run.exited, run.err).toBe(0);
     expect(run.lines.map((line) => JSON.parse(line))).toEqual([expected]);
   });
@@ -95,27 +88,43 @@ describe("the data of `run` of d287e9c5 opens intact", () => {
   });
 });
 
-describe.each(releasesFrom("f225e28f"))("the application's files of %s are intact", (release) => {
+function describeFile(file: string): string {
+  const stat = lstatSync(file);
+  if (stat.isDirectory()) return "directory";
+  if (stat.isSymbolicLink()) return readlinkSync(file);
+  return `${(stat.mode & 0o777).toString(8)} ${createHash("sha1").update(readFileSync(file)).digest("hex")}`;
+}
+
+/** Without the lock file, and without the databases, which are compared by their rows. */
+function describeFiles(directory: string): string[][] {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .filter((name) => name !== ".nornic-lock" && !/\.db(-|$)/.test(name))
+    .sort()
+    .map((name) => [name, describeFile(path.join(directory, name))]);
+}
+
+/** An instance appends to a file that the release has logged, and the next one gets it from the log. */
+async function expectWrite(machine: Machine, file: string): Promise<void> {
+  const expected = Buffer.concat([readFileSync(machine.at(file)), Buffer.from("more")]);
+  const writer = machine.run(["node", "-e", `fs.appendFileSync(${JSON.stringify(file)}, "more")`]);
+  expect(await writer.exited, writer.err).toBe(0);
+  rmSync(machine.at(file));
+  const next = machine.run(["node", "-e", "0"]);
+  expect(await next.exited, next.err).toBe(0);
+  expect(readFileSync(machine.at(file)).equals(expected)).toBe(true);
+}
+
+describe("the application's files of f225e28f are intact", () => {
+  const release = "f225e28f";
   const settings = { NORNICDB_FILES: "files" };
   const reader = `const rows = (file, table) =>
       require("better-sqlite3")(file).prepare("SELECT * FROM " + table).all();
     console.log(JSON.stringify({ uploads: rows("app.db", "uploads"), queue: rows("files/queue.db", "jobs") }));`;
 
-  function describeFile(file: string): string {
-    const stat = lstatSync(file);
-    if (stat.isDirectory()) return "directory";
-    if (stat.isSymbolicLink()) return readlinkSync(file);
-    const hash = createHash("sha1").update(readFileSync(file)).digest("hex");
-    return `${(stat.mode & 0o777).toString(8)} ${hash}`;
-  }
-
   async function expectFiles(machine: Machine): Promise<void> {
     const run = machine.run(["node", "-e", reader]);
     expect(await run.exited, run.err).toBe(0);
-    const files = readdirSync(machine.at("files"), { recursive: true, encoding: "utf8" })
-      .filter((name) => name !== ".nornic-lock" && !name.startsWith("queue.db"))
-      .sort()
-      .map((name) => [name, describeFile(machine.at(`files/${name}`))]);
+    const files = describeFiles(machine.at("files"));
     expect({ ...JSON.parse(run.lines[0]), files }).toEqual(releasedJson(release, "files"));
   }
 
@@ -124,6 +133,7 @@ describe.each(releasesFrom("f225e28f"))("the application's files of %s are intac
     unpackReleased(release, "files", machine.directory);
     if (copy === "without") rmSync(machine.at("files"), { recursive: true });
     await expectFiles(machine);
+    if (copy === "with") await expectWrite(machine, "files/key");
   });
 
   it("after a restore", async () => {
@@ -134,21 +144,49 @@ describe.each(releasesFrom("f225e28f"))("the application's files of %s are intac
   });
 });
 
-it(`UP-1 WR-4 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
+describe("the cuts of 9f5e26487 are intact", () => {
+  const release = "9f5e26487";
+  const settings = { NORNICDB_FILES: "data", NORNICDB_SQLITE_FILE: undefined };
+  const reader = `const check = (file) => {
+      const db = require("better-sqlite3")(file);
+      const table = db.prepare("SELECT name FROM sqlite_schema").pluck().get();
+      const rows = db.prepare("SELECT * FROM " + table).all();
+      const hash = require("crypto").createHash("sha1").update(JSON.stringify(rows)).digest("hex");
+      return [db.pragma("integrity_check", { simple: true }), rows.length, hash];
+    };
+    console.log(JSON.stringify({ wal: check("data/wal.db"), journal: check("data/journal.db") }));`;
+
+  async function expectCuts(machine: Machine): Promise<void> {
+    const run = machine.run(["node", "-e", reader]);
+    expect(await run.exited, run.err).toBe(0);
+    const files = describeFiles(machine.at("data"));
+    expect({ ...JSON.parse(run.lines[0]), files }).toEqual(releasedJson(release, "cuts"));
+  }
+
+  it.each(["with", "without"])("in a killed member's directory, %s its copy", async (copy) => {
+    const machine = new Machine(settings);
+    unpackReleased(release, "cuts", machine.directory);
+    if (copy === "without") rmSync(machine.at("data"), { recursive: true });
+    await expectCuts(machine);
+    if (copy === "with") await expectWrite(machine, "data/2027/ü/large.bin");
+  });
+
+  it("after a restore", async () => {
+    const machine = new Machine(settings);
+    const backup = unpackReleased(release, "cuts-backup", scratchDirectory());
+    await nornicctl(machine, "restore", "--from", `file://${backup}`);
+    await expectCuts(machine);
+  });
+});
+
+it(`UP-1 the application moves between members on ${PREVIOUS_RELEASE} and on this version, without loss`, {
   ...requires("history"),
   timeout: 240_000,
 }, async () => {
   const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
-  const logging = `const log = () => {
-      try { require("fs").appendFileSync("debug.log", "line\\n"); }
-      catch (error) { console.log("refused", error.code); }
-    };
-    log(); setInterval(log, 100).unref(); require("./ledger.cjs");`;
-  const machines = (await clusterEnvironments("raft")).map(
-    (env) => new Machine(env, { "logging.cjs": logging }),
-  );
+  const machines = (await clusterEnvironments("raft")).map((env) => new Machine(env));
   const start = (machine: Machine, program: string) =>
-    machine.runs.push(machine.node([program, "run", "--", "node", "logging.cjs"]));
+    machine.runs.push(machine.node([program, "run", "--", "node", "ledger.cjs"]));
   const replace = async (machine: Machine, program: string) => {
     expect(await machine.current.signal("SIGTERM"), machine.current.err).toBe(0);
     start(machine, program);
@@ -161,21 +199,16 @@ it(`UP-1 WR-4 the application moves between members on ${PREVIOUS_RELEASE} and o
   const followers = machines.filter((machine) => machine !== leader);
   for (const machine of [...followers, leader]) await replace(machine, LAUNCHER);
 
-  // The next level would refuse the log.
   const upgraded = await nextWriter(machines);
-  const finish = machines.find((one) => one !== upgraded).node([NORNICCTL, "upgrade", "finish"]);
-  expect(await finish.exited).not.toBe(0);
-  expect(finish.err).toMatch(/has written debug\.log.* set NORNICDB_FILES=debug\.log/);
 
   // The followers are downgraded, so the application moves back to the release.
   for (const machine of machines) if (machine !== upgraded) await replace(machine, released);
   await replace(upgraded, LAUNCHER);
   await nextWriter(machines);
   await checkLedger(machines, upgraded);
-  expect(machines.flatMap(({ runs }) => runs.flatMap((run) => run.printed("refused")))).toEqual([]);
 });
 
-it(`a node serves large values to its drivers, and refuses those of ${PREVIOUS_RELEASE} by name`, {
+it(`a node serves large values to its drivers, and to those of ${PREVIOUS_RELEASE} unless it refuses them by name`, {
   ...requires("history"),
 }, async () => {
   const script = `const db = require("better-sqlite3")("app.db");
@@ -194,31 +227,8 @@ it(`a node serves large values to its drivers, and refuses those of ${PREVIOUS_R
   await machine.run(["node", "-e", `${script} setInterval(() => {}, 1000)`]).prints("intact");
   const preload = path.join(await buildReleased(), "../../../lib/register.js");
   const released = machine.node(["--import", preload, "-e", script]);
-  expect(await released.exited).not.toBe(0);
-  expect(released.err).toContain("is of another release of nornic-replication");
+  const isServed = LINK_VERSION === PREVIOUS_LINK_VERSION;
+  expect((await released.exited) === 0, released.err).toBe(isServed);
+  if (isServed) expect(released.lines).toEqual(["intact"]);
+  else expect(released.err).toContain("is of another release of nornic-replication");
 });
-
-it(
-  "WR-4 an instance that has started below the newest level is refused a write after the raise",
-  requires("history"),
-  async () => {
-    const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
-    const [env] = await clusterEnvironments("raft");
-    const [own] = env.NORNICDB_CLUSTER_RAFT_PEERS.split(",");
-    const open = `require("better-sqlite3")("app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");`;
-    const machine = new Machine({ ...env, NORNICDB_CLUSTER_RAFT_PEERS: own });
-    const founder = machine.node([released, "run", "--", "node", "-e", open]);
-    expect(await founder.exited, founder.err).toBe(0);
-    const app = `${open} console.log("running");
-      process.stdin.on("data", () => fs.writeFile("late", "", (error) => console.log("outcome", error?.code)));`;
-    const run = machine.run(["node", "-e", app]);
-    await run.prints("running");
-    expect(await nornicctl(machine, "upgrade", "finish")).toMatch(/^raised/);
-    const state = path.join(env.NORNICDB_DATA_DIR, "local/write-state");
-    await until("the node has told the instance", async () =>
-      readFileSync(state, "utf8").includes("true"),
-    );
-    run.child.stdin.write("\n");
-    await run.prints("outcome EROFS");
-  },
-);

@@ -47,10 +47,6 @@ export function isJournal(file: string): boolean {
   );
 }
 
-export function hasHotJournal(database: string): boolean {
-  return isJournal(`${database}-journal`) && Boolean(headOf(`${database}-journal`, 1)[0]);
-}
-
 /** The side files that leave with a database. */
 export function sideFilesOf(database: string, { withJournal = false } = {}): string[] {
   if (!isPaged(statOf(database))) return [];

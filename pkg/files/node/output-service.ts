@@ -13,10 +13,6 @@ export interface OutputDeps {
   readonly calls: FilesThread["calls"];
   readonly replicator: AnyReplicator;
   readonly socketFile: string;
-  /** Whether the cluster has the format level of held output. */
-  hasLevel(): boolean;
-  /** Called after each batch of entries. */
-  readonly applyListeners: Set<() => void>;
 }
 
 /** The held output of one instance. */
@@ -26,7 +22,6 @@ export class OutputService {
   readonly #deps: OutputDeps;
   readonly #token = Buffer.from(systemRandom.bytes(12)).toString("hex");
   readonly #state = new OutputState();
-  #isHolding: boolean;
   /** The program that listens, if no thread with held output does. It outlasts the instance. */
   #unheldProgram: string | undefined;
 
@@ -34,11 +29,7 @@ export class OutputService {
   constructor(deps: OutputDeps, term: number) {
     this.#deps = deps;
     this.env = { [OUTPUT_VARIABLE]: `${this.#token} ${deps.socketFile}` };
-    this.#isHolding = deps.hasLevel();
-    const { memory } = this.#state;
-    const setup = { token: this.#token, term, isHolding: this.#isHolding, memory };
-    deps.calls.tell("beginOutput", [setup]);
-    if (!this.#isHolding) deps.applyListeners.add(this.#checkLevel);
+    deps.calls.tell("beginOutput", [{ token: this.#token, term, memory: this.#state.memory }]);
   }
 
   /** Whether a thread whose output is held has listened. */
@@ -52,13 +43,14 @@ export class OutputService {
   }
 
   /**
-   * HO-5: standalone, and below the format level, such a server is only reported.
+   * HO-5: standalone, such a server is only reported.
    * @param program - one that listens in the instance
    * @returns why the instance must not serve
    */
   judgeServer(program: string | undefined): string | undefined {
     this.#unheldProgram = this.hasListener ? undefined : program;
-    return this.#isHolding && this.#isReplicated ? this.#refusal() : undefined;
+    if (this.#deps.replicator.mode() === "standalone") return undefined;
+    return this.problems()[0]?.message.concat("; ", PROBLEM_KINDS.files_unheld.remedy);
   }
 
   problems(): HealthProblem[] {
@@ -67,31 +59,9 @@ export class OutputService {
     return problemIf("files_unheld", program !== undefined && cause);
   }
 
-  /** What the next format level would refuse. */
-  upgradeObstacle(): string | undefined {
-    return !this.#isHolding && this.#isReplicated ? this.#refusal() : undefined;
-  }
-
   /** HO-2: no output of the instance is released from now on. */
   end(): void {
     this.#state.fence();
-    this.#deps.applyListeners.delete(this.#checkLevel);
     this.#deps.calls.tell("endOutput", [this.#token]);
   }
-
-  get #isReplicated(): boolean {
-    return this.#deps.replicator.mode() !== "standalone";
-  }
-
-  #refusal(): string | undefined {
-    return this.problems()[0]?.message.concat("; ", PROBLEM_KINDS.files_unheld.remedy);
-  }
-
-  /** It runs with the raise, so that output is held when `upgrade finish` returns. */
-  readonly #checkLevel = (): void => {
-    if (!this.#deps.hasLevel()) return;
-    this.#isHolding = true;
-    this.#deps.applyListeners.delete(this.#checkLevel);
-    this.#deps.calls.tell("holdOutput", []);
-  };
 }

@@ -6,6 +6,7 @@ import type { FloorGate } from "../../replication/client/floor-gate.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
 import { reportStateProblems } from "../../replication/client/state-problems.js";
 import { ReplicationError } from "../../replication/errors.js";
+import { isBelowFloor } from "../../replication/ports/format-level.js";
 import { type Cancel, delay, type Logger } from "../../runtime/index.js";
 import { sendSignal } from "../../runtime/node/processes.js";
 import { repeatInBackground, systemClock, systemTimers } from "../../runtime/node/time.js";
@@ -147,7 +148,7 @@ export class FileService {
   }
 
   /**
-   * Precedes an instance.
+   * Precedes an instance, and follows the floor gate.
    * @throws Error if the disk does not have the log's files
    */
   async prepare(term: number, signal: AbortSignal): Promise<void> {
@@ -289,10 +290,9 @@ export class FileService {
 
   #activate(term: number, given?: AbortSignal): Promise<void> {
     const { calls } = this.#thread;
-    const { floor, replicator } = this.#deps;
+    const { replicator } = this.#deps;
     calls.tell("suspend", []);
     return this.#compare(async (signal) => {
-      await floor.pass({ signal });
       const roots = await calls.call("newRoots", []);
       this.#mustRestart = false;
       const own = async (): Promise<void> => {
@@ -327,6 +327,8 @@ export class FileService {
     if (this.#mustRestart && this.#hasInstance)
       for (const restart of this.#deps.machine.importListeners) restart();
     if (this.#hasInstance || !this.#isDeposed || ["idle", "comparing"].includes(state.name)) return;
+    // An older log lacks every `node_modules`, which a comparison would set aside.
+    if (isBelowFloor(this.#deps.machine.format())) return;
     calls.tell("suspend", []);
     // The next tick repeats a failed attempt.
     this.#compare(async () => {

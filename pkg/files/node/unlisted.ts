@@ -1,6 +1,6 @@
 /** In the node's thread: tells the preload what to refuse, and reports the unlisted writes. */
 
-import { constants, existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { constants, existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { problem } from "../../replication/catalogue.js";
 import type { HealthProblem } from "../../replication/problem.js";
 import type { Cancel, Logger } from "../../runtime/index.js";
@@ -8,13 +8,7 @@ import { processStartMs } from "../../runtime/node/host-process.js";
 import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
 import { FILE_LIMITS } from "../limits.js";
 import { isInside, ListedPaths } from "../listed-paths.js";
-import {
-  type Diagnosis,
-  diagnose,
-  formerJournal,
-  isCurrent,
-  uncoveredFindings,
-} from "../unlisted/findings.js";
+import { type Diagnosis, diagnose, isCurrent, uncoveredFindings } from "../unlisted/findings.js";
 import {
   appendFindings,
   attempt,
@@ -107,23 +101,15 @@ export class UnlistedFiles {
 
   /** WR-3: why the application must stay on this member. */
   async moveObstacle(): Promise<string | undefined> {
-    if (!this.#stateOf().hasLevel) return undefined;
     await this.scan();
     const found = this.#diagnose();
     return found?.wouldLose ? found.cause : undefined;
   }
 
-  /** WR-4: what the next format level would refuse. */
-  upgradeObstacle(): string | undefined {
-    const found = this.#policy.mayRefuse && !this.#stateOf().hasLevel && this.#diagnose();
-    return found ? `${found.cause}; ${found.remedy}` : undefined;
-  }
-
   /** A new start may have another release, so only the files that exist outlast it. */
   #forgetPast(): void {
     const { journal } = this.#policy;
-    const former = formerJournal(this.#policy);
-    if (!existsSync(journal) && !existsSync(former)) return;
+    if (!existsSync(journal)) return;
     const startMs = processStartMs();
     const kept = uncoveredFindings(this.#policy).filter(
       (one) =>
@@ -131,7 +117,6 @@ export class UnlistedFiles {
     );
     writeFileSync(`${journal}.tmp`, encodeFindings(kept), { mode: 0o600 });
     renameSync(`${journal}.tmp`, journal);
-    rmSync(former, { force: true });
   }
 
   #publish(): void {

@@ -27,7 +27,6 @@ export function holdSockets(link: OutputLink): void {
     const handle: HeldHandle | null = socket._handle;
     // Node.js repeats the call when the socket has connected.
     if (!handle || socket.connecting) return undefined;
-    if (!link.isHolding && handle[QUEUE]?.isEmpty !== false) return undefined;
     if (handle[QUEUE] === undefined && isConnection(socket))
       handle[QUEUE] = new SocketQueue(link, socket, handle);
     return handle[QUEUE];

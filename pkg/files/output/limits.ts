@@ -11,7 +11,7 @@ export const OUTPUT_LIMITS = {
   begunWriteMs: 500,
   /** How long a process outlives its link. `run` ends it sooner, unless `run` was killed. */
   orphanMs: 5_000,
-  /** How often the node checks the format level while it is too low, and repeats a failed read. */
+  /** How often the node repeats a read that has failed to confirm its leadership. */
   pollMs: 50,
   /** After a barrier has taken this long, the instance is waiting for the cluster. */
   waitingMs: 500,

@@ -27,8 +27,6 @@ const READ_BYTES = 4096;
  * output. It uses the socket's descriptor directly, so that it also works while the loop does not run.
  */
 export class OutputLink {
-  /** False below the format level of held output. */
-  isHolding = true;
   /** The event loop will not run again. */
   isExiting = false;
   readonly #buffer = Buffer.allocUnsafeSlow(READ_BYTES);
@@ -82,7 +80,7 @@ export class OutputLink {
 
   /** Never rejects: if a file cannot be staged, the cut that finds it decides. */
   stage(file: string, destination: string): Promise<void> {
-    if (!this.isHolding || this.#socket === undefined) return Promise.resolve();
+    if (this.#socket === undefined) return Promise.resolve();
     return new Promise((resolve) => {
       this.#lastStage += 1;
       this.#stages.set(this.#lastStage, resolve);
@@ -147,8 +145,7 @@ export class OutputLink {
   }
 
   #onMessage(message: NodeMessage): void {
-    if (message[0] === "holds") this.isHolding = message[1];
-    else if (message[0] === "stage") {
+    if (message[0] === "stage") {
       this.#stages.get(message[1])?.();
       this.#stages.delete(message[1]);
     } else {

@@ -13,8 +13,6 @@ export type ThreadMessage =
   | readonly [kind: "stage", id: number, file: string, destination: string];
 
 export type NodeMessage =
-  /** A thread holds output until it receives this message with `false`. */
-  | readonly [kind: "holds", isHolding: boolean]
   | readonly [kind: "barrier", ticket: number, failure: string | null]
   | readonly [kind: "stage", id: number];
 

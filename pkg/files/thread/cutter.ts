@@ -88,7 +88,7 @@ export class Cutter {
    * @throws Superseded; LostDirectory; Unloggable; ReplicationError `OVERLOADED` if the disk is full
    */
   async take(request: CutRequest): Promise<TakenCut | undefined> {
-    const { replica, directory, faults, progress } = this.#deps;
+    const { directory, faults, progress } = this.#deps;
     const cut = newCut<PathReading>(request.pending, this.restless);
     const spool = new Spool(directory);
     this.#liveBytes = 0;
@@ -99,7 +99,6 @@ export class Cutter {
       spool,
       growths: new Map(),
       readings: cut.readings,
-      hasPatches: replica.hasCuts,
       pause: () => this.#pause(spool),
       waitedMs: (file) => (cut.awaited.has(file) ? undefined : request.waitedMs(file)),
     };
@@ -207,8 +206,7 @@ export class Cutter {
     }
     // A close gives no event, and a commit that was followed afterwards may name the file.
     this.reader.openFiles.expire();
-    for (const file of attempt.hasPatches ? files : [])
-      if (cut.readings.get(file)?.kind === "deferred") await readOne(file);
+    for (const file of files) if (cut.readings.get(file)?.kind === "deferred") await readOne(file);
   }
 
   /** Before anything is read, so that a file past a limit costs nothing. */
@@ -239,19 +237,15 @@ export class Cutter {
     return pastLimits(growths, { count: filesMax - count, bytes: totalBytesMax - bytes });
   }
 
-  /** Below level 14 a cut of several entries is not atomic, so new names go first, and deletions last. */
   async #log(attempt: Attempt, held: readonly PathReading[]): Promise<TakenCut["logged"]> {
     const { replica } = this.#deps;
     const { source, signal } = this.#sending;
     invariant(!this.isSuspending, "nothing is sent while the instance is suspended");
     signal.throwIfAborted();
     this.#number += 1;
-    const number = attempt.hasPatches ? this.#number : undefined;
-    const publisher = new Publisher(this.#deps, this.#sending, number);
-    const rankOf = ({ content, releasedInode }: PathReading): number =>
-      content === undefined ? 2 : Number(releasedInode !== undefined);
+    const publisher = new Publisher(this.#deps, this.#sending, this.#number);
     const sent = new Set<PathReading>();
-    for (const reading of held.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    for (const reading of held) {
       if (await this.#add(attempt, publisher, reading)) sent.add(reading);
       if (sent.size % 1_000 === 999) this.#limitGarbage();
     }
@@ -266,18 +260,14 @@ export class Cutter {
   }
 
   /** @returns false if the log has that content */
-  async #add(
-    { spool, hasPatches }: Attempt,
-    to: Publisher,
-    reading: PathReading,
-  ): Promise<boolean> {
+  async #add({ spool }: Attempt, to: Publisher, reading: PathReading): Promise<boolean> {
     const { at, base, edits } = reading;
     invariant(reading.kind === "read" && !reading.isTorn, "a cut holds only sound readings");
     const { files } = this.#deps.replica;
     const logged = files.get(at);
     if ((logged?.index ?? 0) !== base) throw new Superseded(`${at.file} has another version`);
     const before = isRegular(logged?.content) ? logged.content : undefined;
-    const whole = edits && reading.content && wholeOf(reading.content, edits, before, hasPatches);
+    const whole = edits && reading.content && wholeOf(reading.content, edits, before);
     const content = whole ?? reading.content;
     const change = { root: at.root, path: at.path, base };
     const addChunks = async (hashes: Iterable<string>): Promise<void> => {

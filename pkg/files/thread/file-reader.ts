@@ -41,7 +41,6 @@ export interface FileRead {
   readonly logged: FileContent | undefined;
   /** The last reading of this inode, in this cut or as it was logged. */
   readonly prior: FileState | undefined;
-  readonly hasPatches: boolean;
   readonly spool: Spool;
   /** It also sends the spool's chunks, unless the instance is suspended. */
   readonly pause: Pause;
@@ -80,7 +79,7 @@ export async function compareFile(
   appender: { readonly link: string; readonly appends: boolean } | undefined,
   staged: readonly string[],
 ): Promise<FileState> {
-  const { at, image, logged, prior, hasPatches, spool, pause } = read;
+  const { at, image, logged, prior, spool, pause } = read;
   const { size, cursor } = image;
   const tailAt = (end: number): string =>
     hashOf(image.read(Math.max(chunkCount(end) - 1, 0), end).subarray(-TAIL_BYTES));
@@ -109,7 +108,7 @@ export async function compareFile(
       const bytes = image.read(number);
       hash = hashOf(bytes);
       const isNew = !files.hasChunk(hash);
-      if (isNew && hasPatches && patchChunk(deps, read, number, bytes, edits)) hash = undefined;
+      if (isNew && patchChunk(deps, read, number, bytes, edits)) hash = undefined;
       else if (isNew) {
         if (!hasSpace && !(logged && belongsToDatabase(at.file)))
           checkSpace(deps, size - Math.max(start, logged?.size ?? 0));
@@ -127,7 +126,7 @@ export async function compareFile(
   const inode = image.stats.ino;
   const followed = cursor && !image.hasRestarted ? { inode, cursor } : undefined;
   const appended = appender && tail ? { inode, appender: { ...appender, tail } } : undefined;
-  return { content, edits, trail: hasPatches ? (followed ?? appended) : undefined };
+  return { content, edits, trail: followed ?? appended };
 }
 
 /**

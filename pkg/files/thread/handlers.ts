@@ -36,7 +36,6 @@ export function fileHandlers(host: FilesHost) {
       output?.end();
       output = new OutputLinks({ member, paths, host }, setup);
     },
-    holdOutput: () => output?.startHolding(),
     endOutput: (token: string) => (output?.token === token ? output.end() : undefined),
     newRoots: () => member.newRoots(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),

@@ -57,7 +57,6 @@ export class FileMember {
   readonly #changes: Changes;
   readonly #cancelTicks: Cancel;
   /** Undefined while it is unknown which member runs the next instance. */
-  readonly #paths: ListedPaths;
   #state: State | undefined;
   /** The end of the operations that use the disk, which run one at a time. */
   #tail: Promise<unknown> = Promise.resolve();
@@ -87,7 +86,6 @@ export class FileMember {
       faults: new Map(),
       progress: { transfer: null, longestSuspensionMs: 0 },
     };
-    this.#paths = paths;
     this.#replicaFile = setup.replica;
     this.#view = new ReplicaAccess(setup.replica, host);
     this.#changes = new Changes(this.#deps, path.join(directory, "barrier"));
@@ -225,7 +223,6 @@ export class FileMember {
   async status(): Promise<MemberStatus> {
     const { directories, progress, setAside } = this.#deps;
     const { count, bytes } = (await this.#view.open()).totals();
-    this.#noteLevel(this.#view);
     let [pending, oldest, sinceMs] = [0, "", systemClock.monotonicMs()];
     for (const one of this.#changes.waiting()) {
       pending += 1;
@@ -301,7 +298,6 @@ export class FileMember {
         stay.signal.throwIfAborted();
         try {
           await this.#deps.replica.open();
-          this.#noteLevel(this.#deps.replica);
           return await operation();
         } catch (error) {
           if (!(error instanceof Superseded)) throw error;
@@ -391,12 +387,6 @@ export class FileMember {
     if (this.#changes.pending.size > 0) return;
     this.#settle(false);
     if (isUnclean && isWritten) this.#setUnclean(undefined);
-  }
-
-  /** Only the leader scans at once, so that the others find its modules in the log, and keep theirs. */
-  #noteLevel({ hasCuts }: ReplicaAccess): void {
-    if (hasCuts && this.#paths.omitsAllModules && this.#publishing) this.#changes.reportAll();
-    this.#paths.omitsAllModules = !hasCuts;
   }
 
   #settle(isTrusted: boolean): void {

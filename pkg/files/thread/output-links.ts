@@ -35,14 +35,12 @@ export class OutputLinks {
   readonly #listeners = new Set<Socket>();
   /** The barriers without a response, oldest first. */
   readonly #waits = new Set<{ readonly sinceMs: number }>();
-  #isHolding: boolean;
   #lease: ReadLease | undefined;
 
-  constructor(deps: OutputLinksDeps, { token, term, isHolding, memory }: OutputSetup) {
+  constructor(deps: OutputLinksDeps, { token, term, memory }: OutputSetup) {
     this.token = token;
     this.#deps = deps;
     this.#term = term;
-    this.#isHolding = isHolding;
     this.#state = new OutputState(memory);
   }
 
@@ -62,11 +60,6 @@ export class OutputLinks {
     });
   }
 
-  startHolding(): void {
-    this.#isHolding = true;
-    for (const socket of this.#links) this.#send(socket, ["holds", true]);
-  }
-
   end(): void {
     this.#state.fence();
     for (const socket of this.#links) socket.destroy();
@@ -77,7 +70,6 @@ export class OutputLinks {
       if (this.#state.isFenced || message[1] !== this.token)
         throw new Error("its instance has ended");
       this.#links.add(socket);
-      if (!this.#isHolding) this.#send(socket, ["holds", false]);
     } else if (message[0] === "listening")
       this.#state.publishListeners(this.#listeners.add(socket).size);
     else if (message[0] === "barrier") void this.#pass(socket, message[1]);
@@ -88,7 +80,6 @@ export class OutputLinks {
   }
 
   async #pass(socket: Socket, ticket: number): Promise<void> {
-    if (!this.#isHolding) return this.#send(socket, ["barrier", ticket, null]);
     const wait = { sinceMs: processMs() };
     this.#waits.add(wait);
     this.#publishWait();

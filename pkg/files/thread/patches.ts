@@ -48,11 +48,10 @@ export function wholeOf(
   content: FileContent,
   { chunks, writes }: Edits,
   before: FileContent | undefined,
-  hasPatches: boolean,
 ): FileContent | undefined {
   const count = chunkCount(content.size);
   const isUntouched = chunks.size === 0 && before?.size === content.size;
-  const keepsChunks = before?.digest === undefined && (isUntouched || !hasPatches);
+  const keepsChunks = before?.digest === undefined && isUntouched;
   if (writes.size > 0 || (chunks.size < count && !keepsChunks)) return undefined;
   const hashAt = (_: unknown, at: number): string | undefined =>
     chunks.get(at) ?? (before && chunkAt(before, at));

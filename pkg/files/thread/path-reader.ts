@@ -8,15 +8,8 @@ import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.j
 import { unitOf } from "../core/cut.js";
 import type { Reading } from "../core/view.js";
 import { describe, FileImage } from "../disk/file-image.js";
-import { isPaged, type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
-import {
-  belongsToDatabase,
-  hasHotJournal,
-  hasRollbackJournal,
-  hasSqliteHeader,
-  isApplied,
-  isJournal,
-} from "../disk/side-files.js";
+import { type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
+import { belongsToDatabase, hasRollbackJournal, isApplied } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps } from "./deps.js";
 import { LostDirectory, type Place } from "./directories.js";
@@ -47,8 +40,6 @@ export interface PathReading extends Reading {
 
 export interface ReadContext {
   readonly readings: ReadonlyMap<string, PathReading>;
-  /** From format level 14. */
-  readonly hasPatches: boolean;
   readonly spool: Spool;
   readonly pause: Pause;
   /** For how long the change has waited; undefined if it may not come later. */
@@ -126,12 +117,11 @@ export class PathReader {
     loggedBytes: number,
     waitedMs: number | undefined,
   ): Promise<PathReading> {
-    const { at, image, logged, hasPatches } = read;
+    const { at, image, logged } = read;
     const { stats } = image;
-    const { openBehindBytesMax, deferMs } = FILE_LIMITS;
+    const { openBehindBytesMax } = FILE_LIMITS;
     const isLarge = stats.size > openBehindBytesMax;
-    const open =
-      (isLarge || !hasPatches) && this.#stager ? this.openFiles.find(at.file) : undefined;
+    const open = isLarge && this.#stager ? this.openFiles.find(at.file) : undefined;
     // HO-4: a staged file is logged whole, because the digest of a patch would read all of it again.
     const isStaged = this.#stager?.isComplete(stats);
     const appender = isStaged ? undefined : appenderOf(open, stats, loggedBytes);
@@ -141,10 +131,6 @@ export class PathReader {
       this.#stager?.advance(at.file, stats, appender?.link);
       return { ...blank, kind: "deferred" };
     }
-    // 0.9.0 knows neither a journal nor a patch, and must be able to take over.
-    const isDatabase = !hasPatches && isPaged(stats) && hasSqliteHeader(at.file);
-    const isRecent = !hasPatches && (open || isDatabase) && (waitedMs ?? deferMs) < deferMs;
-    if (isRecent || (!hasPatches && hasHotJournal(at.file))) return { ...blank, kind: "deferred" };
     const startMs = systemClock.monotonicMs();
     const staged = image.cursor ? [] : (this.#stager?.hashesOf(image, appender?.link) ?? []);
     const state = await compareFile(this.#deps, read, appender, staged);
@@ -154,9 +140,8 @@ export class PathReader {
     const edits = isStaged
       ? { ...state.edits, chunks: new Map([...staged.entries(), ...state.edits.chunks]) }
       : state.edits;
-    const whole = state.trail ? undefined : wholeOf(state.content, edits, logged, hasPatches);
-    if (whole === undefined) return { ...reading, ...state };
-    return { ...reading, content: isDatabase ? { ...whole, kind: "database" } : whole };
+    const whole = state.trail ? undefined : wholeOf(state.content, edits, logged);
+    return whole === undefined ? { ...reading, ...state } : { ...reading, content: whole };
   }
 
   #timeRead({ at, image }: FileRead, ms: number): void {
@@ -182,10 +167,10 @@ export class PathReader {
 }
 
 /** The side files that the log does not have. */
-function isOmitted({ file }: Place, stats: Stats, { readings, hasPatches }: ReadContext): boolean {
+function isOmitted({ file }: Place, stats: Stats, { readings }: ReadContext): boolean {
   if (unitOf(file) === file) return false;
   if (file.endsWith("-wal") && readings.get(unitOf(file))?.trail?.cursor) return true;
-  return isApplied(file, stats) || (!hasPatches && isJournal(file));
+  return isApplied(file, stats);
 }
 
 /** Another descriptor could still change its earlier part, so it is trusted only where reading it whole is slow. */

@@ -57,7 +57,7 @@ export async function publishSet(
       if ([...readings.values()].some(({ base }) => base > keptIndex))
         throw new Superseded("a newer version is not set aside");
       const left = [...readings.values()].find(({ kind }) => kind !== "read");
-      const cause = messageOf(left?.error ?? "it is being written, or has a hot journal");
+      const cause = messageOf(left?.error ?? "it is being written");
       return !left || refuse("CONFLICT", `${nameOf(left.at)}: ${cause}`, "name the other paths");
     },
   });

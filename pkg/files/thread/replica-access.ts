@@ -1,7 +1,5 @@
 import { type Connection, connect } from "../../sqlite/file/connection.js";
 import { LoggedFiles } from "../../sqlite/file/file-tables.js";
-import { readMetadata } from "../../sqlite/file/metadata.js";
-import { CUTS_LEVEL } from "../../sqlite/format/files.js";
 import type { FilesHost } from "../protocol.js";
 
 /** The replica, the log's version or a directory has changed under an operation, which begins again. */
@@ -12,7 +10,6 @@ export class ReplicaAccess {
   readonly #file: string;
   readonly #host: Pick<FilesHost, "whenReadable">;
   #open: { readonly connection: Connection; readonly files: LoggedFiles } | undefined;
-  #hasCuts = false;
 
   constructor(file: string, host: Pick<FilesHost, "whenReadable">) {
     this.#file = file;
@@ -31,12 +28,6 @@ export class ReplicaAccess {
   /** Valid until the next turn of the event loop. @throws Superseded */
   get files(): LoggedFiles {
     return this.#current().files;
-  }
-
-  /** Whether the cluster is at format level 14. */
-  get hasCuts(): boolean {
-    this.#hasCuts ||= readMetadata(this.#current().connection).level >= CUTS_LEVEL;
-    return this.#hasCuts;
   }
 
   /** Every read of `work` sees the same cut. */
@@ -59,7 +50,6 @@ export class ReplicaAccess {
   close(): void {
     this.#open?.connection.close();
     this.#open = undefined;
-    this.#hasCuts = false;
   }
 
   #current(): { readonly connection: Connection; readonly files: LoggedFiles } {

@@ -1,11 +1,10 @@
 /** What the journal says about the application's writes under the current settings. */
 
-import { existsSync, readFileSync } from "node:fs";
-import path from "node:path";
+import { existsSync } from "node:fs";
 import { sh } from "../../base/shell.js";
 import { ListedPaths } from "../listed-paths.js";
 import { Proposal } from "./proposal.js";
-import { attempt, type Finding, readFindings, stampOf, type WritePolicy } from "./record.js";
+import { type Finding, readFindings, stampOf, type WritePolicy } from "./record.js";
 
 export interface Diagnosis {
   readonly code: "files_refused" | "files_unlisted";
@@ -15,19 +14,10 @@ export interface Diagnosis {
   readonly wouldLose: boolean;
 }
 
-/** Where 0.9.0 has stored what its scans found. */
-export const formerJournal = ({ journal }: WritePolicy): string =>
-  path.join(path.dirname(journal), "unlisted.json");
-
 /** The findings that no setting covers. */
 export function uncoveredFindings(policy: WritePolicy): Finding[] {
   const paths = new ListedPaths(policy.settings);
-  const former = attempt((): Finding[] =>
-    JSON.parse(readFileSync(formerJournal(policy), "utf8")).map(({ file }: Finding) => ({
-      ...{ file, kind: "scanned", atMs: 0 },
-    })),
-  );
-  return [...(former ?? []), ...readFindings(policy.journal)].filter(
+  return readFindings(policy.journal).filter(
     ({ file }) => !paths.isListed(file) && !paths.isLeftOut(file),
   );
 }

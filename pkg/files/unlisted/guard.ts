@@ -107,15 +107,15 @@ export class WriteGuard {
     }
     const { file } = target;
     if (this.#rules.isListed(file) || !this.#isUnlisted(target, change)) return undefined;
-    if (this.#refuses(0)) return { ...this.#refusalOf(file), exists: true };
+    if (this.#policy.mayRefuse) return { ...this.#refusalOf(file), exists: true };
     this.#record({ file, kind: "opened", stamp: stampOf(file) });
     return undefined;
   }
 
   /** A write at the current position of a descriptor. */
   append(descriptor: number, bytes: number): Refusal | undefined {
-    if (!this.#refuses(STATE_AGE_MS_MAX)) return undefined;
-    const logged = this.#state.bytes;
+    if (!this.#policy.mayRefuse) return undefined;
+    const logged = this.#currentState().bytes;
     this.#uncheckedBytes += bytes;
     const isNear = logged + UNCHECKED_BYTES_MAX > FILE_LIMITS.totalBytesMax;
     if (this.#uncheckedBytes < UNCHECKED_BYTES_MAX && !isNear) return undefined;
@@ -146,8 +146,8 @@ export class WriteGuard {
 
   #checkRoom(target: Target, { size }: Change): Refusal | undefined {
     const isNew = target.stats === undefined;
-    if (!(isNew || size) || !this.#refuses(STATE_AGE_MS_MAX)) return undefined;
-    const { count, bytes } = this.#state;
+    if (!(isNew || size) || !this.#policy.mayRefuse) return undefined;
+    const { count, bytes } = this.#currentState();
     const growth = size ? size(sizeOf(target)) - sizeOf(target) : 0;
     if ((isNew || growth > 0) && bytes + Math.max(growth, 1) > FILE_LIMITS.totalBytesMax)
       return FULL;
@@ -162,7 +162,7 @@ export class WriteGuard {
   }
 
   #onUnlisted(file: string): Refusal | undefined {
-    const refuses = this.#refuses(0);
+    const refuses = this.#policy.mayRefuse;
     this.#record({ file, kind: refuses ? "refused" : "written" });
     return refuses ? this.#refusalOf(file) : undefined;
   }
@@ -175,16 +175,14 @@ export class WriteGuard {
     return { code: "EROFS", reason };
   }
 
-  /** Reads the state again if it is older than that. */
-  #refuses(ageMsMax: number): boolean {
-    const { mayRefuse, stateFile } = this.#policy;
-    if (!mayRefuse) return false;
+  #currentState(): WriteState {
+    const { stateFile } = this.#policy;
     const nowMs = systemClock.monotonicMs();
-    if (nowMs - this.#stateMs >= ageMsMax) {
+    if (nowMs - this.#stateMs >= STATE_AGE_MS_MAX) {
       this.#stateMs = nowMs;
       this.#state = attempt(() => JSON.parse(readFileSync(stateFile, "utf8"))) ?? this.#state;
     }
-    return this.#state.hasLevel;
+    return this.#state;
   }
 
   #record(finding: Omit<Finding, "atMs">): void {

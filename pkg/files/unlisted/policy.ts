@@ -4,9 +4,6 @@ import { FILES, replicatedFilesDirectory, sqliteFile } from "../../data-dir/layo
 import type { FileSettings } from "../path-rules.js";
 import { attempt, type WritePolicy } from "./record.js";
 
-/** The first format level at which the preload refuses a write. */
-export const REFUSAL_LEVEL = 14;
-
 /** Below the home directory: caches, and the logs of package managers. */
 const CACHES = [
   ...[".cache", "Library/Caches", ".npm", ".node-gyp", ".yarn", ".bun/install/cache"],
@@ -28,7 +25,7 @@ export function defaultLocalPaths(): Pick<FileSettings, "home" | "localByDefault
 
 export function writePolicy(
   settings: FileSettings,
-  { canList, mode, hasLevel }: { canList: boolean; mode: string; hasLevel: boolean },
+  { canList, mode }: { canList: boolean; mode: string },
 ): WritePolicy {
   const local = path.join(settings.dataDir, FILES.local);
   const records = replicatedFilesDirectory(settings);
@@ -37,7 +34,7 @@ export function writePolicy(
     settings: { ...settings, ownPaths },
     canList,
     mayRefuse: mode !== "standalone",
-    state: { hasLevel, count: 0, bytes: 0 },
+    state: { count: 0, bytes: 0 },
     stateFile: path.join(local, "write-state"),
     journal: path.join(records, "unlisted.jsonl"),
   };

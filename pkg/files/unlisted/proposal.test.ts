@@ -21,7 +21,7 @@ function propose(names: string, listed: string[] = []): string | undefined {
   const settings = { directory, home, listed, local: [], ownPaths: [], dataDir };
   const policy = writePolicy(
     { ...settings, replicationDir: dataDir },
-    { canList: true, mode: "standalone", hasLevel: true },
+    { canList: true, mode: "standalone" },
   );
   const remedy = new Proposal(policy, findings).remedy();
   return /set (.*) on every/.exec(remedy.replaceAll(home, "~").replaceAll("NORNICDB_", ""))?.[1];

@@ -23,8 +23,6 @@ export interface WritePolicy {
 
 /** What changes while an instance runs. */
 export interface WriteState {
-  /** The cluster has the format level of refusals. */
-  readonly hasLevel: boolean;
   /** Of the replicated files. */
   readonly count: number;
   readonly bytes: number;

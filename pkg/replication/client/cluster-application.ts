@@ -89,17 +89,13 @@ export async function clusterApplicationOf(
   return summarize(members, replicator.leaderId());
 }
 
-export async function askAll<T>(
-  replicator: Member,
-  topic: string,
-  timeoutMs: number = REPORT_TIMEOUT_MS,
-): Promise<MemberResponse<T>[]> {
+async function askAll<T>(replicator: Member, topic: string): Promise<MemberResponse<T>[]> {
   const { memberCalls } = replicator;
   const isAlone = replicator.mode() === "standalone";
   const responses = await Promise.all([
     memberCalls.callOwn<T>(replicator.nodeId(), topic, {}),
     // A node that has stopped or failed reaches nobody.
-    isAlone ? [] : memberCalls.call<T>(null, topic, {}, timeoutMs).catch(() => []),
+    isAlone ? [] : memberCalls.call<T>(null, topic, {}, REPORT_TIMEOUT_MS).catch(() => []),
   ]);
   return responses.flat();
 }

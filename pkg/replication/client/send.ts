@@ -4,7 +4,6 @@ import type { Mode } from "../replicator.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { withPlannedMove } from "./planned-move.js";
 import type { ReplicatorClient } from "./replicator-client.js";
-import { checkUpgradeObstacles } from "./upgrade-obstacles.js";
 
 /**
  * Sends an admin command to the local node. Undefined arguments are omitted.
@@ -22,7 +21,6 @@ export async function sendAdminCommand(
   const defined = Object.fromEntries(
     Object.entries(args).filter(([, value]) => value !== undefined),
   );
-  if (action === "finish upgrade") await checkUpgradeObstacles(replicator);
   return withPlannedMove(replicator, action, defined, () =>
     replicator.order(sentAs?.[mode] ?? action, defined, { timeoutMs }),
   );

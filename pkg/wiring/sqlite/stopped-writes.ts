@@ -14,7 +14,7 @@ import { fileSettings } from "./file-settings.js";
 export function unlistedOfStopped(loaded: LoadedConfig): Diagnosis | undefined {
   const { config } = loaded;
   const settings = fileSettings(loaded, config, config.sqliteFile);
-  const policy = writePolicy(settings, { canList: true, mode: config.mode, hasLevel: false });
+  const policy = writePolicy(settings, { canList: true, mode: config.mode });
   if (!existsSync(policy.journal)) return undefined;
   // The start reports an invalid list.
   return diagnose(policy, attempt(() => uncoveredFindings(policy).filter(isCurrent)) ?? []);

@@ -179,9 +179,9 @@ describe("a cut", () => {
   });
 });
 
-describe.each([13, 14])("at level %i, a rename never takes content out of the log", (level) => {
+describe("a rename never takes content out of the log", () => {
   async function rotating(files, settings = {}) {
-    const { log, leader, follower } = await pair(files, settings, level);
+    const { log, leader, follower } = await pair(files, settings);
     const sizes: number[] = [];
     log.sentBytes = 0;
     log.beforeSend = async () => void sizes.push((await leader.member.status()).bytes);
@@ -458,37 +458,33 @@ describe("a start after an unclean end", () => {
 });
 
 describe("a changed list", () => {
-  it.each([13, 14])(
-    "keeps the newest files, also when it is reverted (from level %i)",
-    async (level) => {
-      const log = new FileLog(level);
-      const [leader, follower] = [
-        new Disk(log, { "data/up/a": "a", "data/up/b": "b" }),
-        new Disk(log),
-      ];
-      const roll = async (listed: string) => {
-        for (const disk of [leader, follower]) {
-          disk.stop();
-          Object.assign(disk.settings, { listed: [listed] });
-        }
-        await leader.lead();
-        await follower.follow();
-      };
-      await roll("data/up");
-      await roll("./data/");
-      leader.write("data/up/a", "changed");
-      leader.write("data/up/c", "c");
-      fs.rmSync(leader.at("data/up/b"));
-      await leader.commit();
-      if (level === 13) log.replica.apply([log.entries.level(14)]);
-      leader.write("data/up/d", "d");
-      await leader.commit();
-      await roll("data/up");
-      expect(leader.tree()).toEqual({ "data/up/a": "changed", "data/up/c": "c", "data/up/d": "d" });
-      await expectSame(follower, leader);
-      expect([leader.setAside(), (await leader.member.status()).count]).toEqual([[], 3]);
-    },
-  );
+  it("keeps the newest files, also when it is reverted", async () => {
+    const log = new FileLog();
+    const [leader, follower] = [
+      new Disk(log, { "data/up/a": "a", "data/up/b": "b" }),
+      new Disk(log),
+    ];
+    const roll = async (listed: string) => {
+      for (const disk of [leader, follower]) {
+        disk.stop();
+        Object.assign(disk.settings, { listed: [listed] });
+      }
+      await leader.lead();
+      await follower.follow();
+    };
+    await roll("data/up");
+    await roll("./data/");
+    leader.write("data/up/a", "changed");
+    leader.write("data/up/c", "c");
+    fs.rmSync(leader.at("data/up/b"));
+    await leader.commit();
+    leader.write("data/up/d", "d");
+    await leader.commit();
+    await roll("data/up");
+    expect(leader.tree()).toEqual({ "data/up/a": "changed", "data/up/c": "c", "data/up/d": "d" });
+    await expectSame(follower, leader);
+    expect([leader.setAside(), (await leader.member.status()).count]).toEqual([[], 3]);
+  });
 });
 
 it("HO-2 a borrowed lease releases output until it is revoked, and nothing does after the fence", async () => {
@@ -508,7 +504,7 @@ it("HO-2 a borrowed lease releases output until it is revoked, and nothing does 
   const state = new OutputState();
   const links = new OutputLinks(
     { member: leader.member, host: { confirmLeadership } },
-    { token: "t", term: 1, isHolding: true, memory: state.memory },
+    { token: "t", term: 1, memory: state.memory },
   );
   onTestFinished((await listenLocal(leader.at("socket"), (one) => links.accept(one))).close);
   const socket = await connectLocal(leader.at("socket"));

@@ -44,7 +44,7 @@ async function query(follower: Disk, sql: string, Driver = Database, options = {
   }
 }
 
-describe.each([13, 14])("at level %i, a listed database", (level) => {
+describe("a listed database", () => {
   it.each([
     "PRAGMA journal_mode = WAL",
     "PRAGMA journal_mode = DELETE",
@@ -54,7 +54,7 @@ describe.each([13, 14])("at level %i, a listed database", (level) => {
     "PRAGMA page_size = 65536; PRAGMA journal_mode = WAL",
   ])("FS-9 has its commits and nothing else: %s", async (mode) => {
     limit({ deferMs: 0 });
-    const { leader, follower } = await pair({}, {}, level);
+    const { leader, follower } = await pair();
     const db = connect(leader, `${mode}; PRAGMA cache_size = 5; ${ROWS}`);
     for (let round = 1; round <= 3; round += 1) {
       db.exec(
@@ -78,10 +78,10 @@ describe.each([13, 14])("at level %i, a listed database", (level) => {
   });
 
   it("FS-9 that is closed arrives byte for byte, and gets no side file", async () => {
-    const { leader, follower } = await pair({}, {}, level);
+    const { leader, follower } = await pair();
     connect(leader, `PRAGMA journal_mode = WAL; ${ROWS}`).close();
     const bytes = fs.readFileSync(leader.at(NAME));
-    await (level === 13 ? leader.drain() : leader.commit());
+    await leader.commit();
     await follower.drain();
     for (const disk of [leader, follower]) {
       expect(Object.keys(disk.tree())).toEqual([NAME]);

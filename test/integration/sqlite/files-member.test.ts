@@ -135,20 +135,6 @@ describe("before a commit", () => {
     expect(await leader.logged()).toEqual(["data/app.db.json", "data/node_modules/a"]);
   });
 
-  it("leaves every node_modules alone below level 14, and logs it after the raise", async () => {
-    const files = { "data/node_modules/a": "x" };
-    const log = new FileLog(13);
-    const leader = await new Disk(log, files).lead();
-    const follower = await new Disk(log, files).follow();
-    expect([await leader.logged(), follower.tree()]).toEqual([[], files]);
-    log.replica.apply([log.entries.level(14)]);
-    await leader.open().status();
-    await leader.commit();
-    await follower.drain();
-    expect(await leader.logged()).toEqual(Object.keys(files));
-    expect([follower.tree(), follower.setAside()]).toEqual([files, []]);
-  });
-
   it.each([
     [{ listed: ["data/app.db"] }, /never replicated as a file/],
     [{ listed: ["data", "data/a"] }, /which data already includes/],

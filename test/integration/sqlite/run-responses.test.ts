@@ -10,9 +10,8 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
 import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
+import { ROOT } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
 import { unpackReleased } from "../../harness/released-files.js";
 import { Server } from "../../harness/served.js";
 import { isRunning, Machine, POLLS, Program } from "../../harness/supervised.js";
@@ -196,17 +195,11 @@ it("HO-1 with NORNICDB_FILES_SYNC_MODE=async, a response does not wait for the n
   expect(await respondsWithoutNode(machine, "a")).toBe(true);
 });
 
-it("HO-1 a running instance starts to hold its output when the format level is raised", async () => {
+it("HO-1 the first instance on the data of 0.9.0 holds its output", async () => {
   const machine = new Machine({ ...SETTINGS, SOCKETS: scratchDirectory() });
   unpackReleased("f225e28f", "files", machine.directory);
   machine.run(APPLICATION);
-  // This response may have been held until the node had greeted the process.
-  await fetch(`http://${host}:${(await listenerOf([machine], "http")).address}/first`);
-  expect(await respondsWithoutNode(machine, "before")).toBe(true);
-  const finish = machine.node([NORNICCTL, "upgrade", "finish"]);
-  expect(await finish.exited, finish.err).toBe(0);
-  expect(await respondsWithoutNode(machine, "after")).toBe(false);
-  expect(machine.current.printed("stored")).toHaveLength(1);
+  expect(await respondsWithoutNode(machine, "first")).toBe(false);
 });
 
 describe("a server without the preload", requires("linux"), () => {
@@ -238,21 +231,5 @@ describe("a server without the preload", requires("linux"), () => {
     const server = await Server.create({ NORNICDB_FILES: "data" });
     await expectServing(server);
     expect(await server.ctl("doctor")).toMatch(NAMED);
-  });
-
-  it("HO-5 serves below the format level, and keeps it from rising", {
-    ...requires("history"),
-    timeout: 240_000,
-  }, async () => {
-    const server = await singleVoter();
-    const released = path.join(await buildReleased(), "../../nornic-replication/main.js");
-    const write = `require("better-sqlite3")("app.db").exec("CREATE TABLE t (v)")`;
-    expect(await server.node([released, "run", "--", "node", "-e", write]).exited).toBe(0);
-    await expectServing(server);
-    expect(await server.ctl("doctor")).toMatch(NAMED);
-    expect(await server.ctl("upgrade", "finish")).toMatch(
-      new RegExp(`^exit [^0].*${NAMED.source}`, "s"),
-    );
-    expect(await server.passes("/serving")).toBe(true);
   });
 });

@@ -6,7 +6,7 @@ import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { writePolicy } from "../../../pkg/files/unlisted/policy.js";
-import { POLICY_VARIABLE, readFindings } from "../../../pkg/files/unlisted/record.js";
+import { POLICY_VARIABLE } from "../../../pkg/files/unlisted/record.js";
 import { REGISTER, ROOT } from "../../harness/nornicd.js";
 import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
 import { Machine, Program } from "../../harness/supervised.js";
@@ -23,7 +23,7 @@ class Guarded extends Machine {
       ...{ directory: this.directory, listed: ["listed", "state/key"], local: ["local"] },
       ...{ dataDir: this.dataDir, replicationDir: this.dataDir, ownPaths: [] },
     },
-    { canList: true, mode: "raft", hasLevel: true },
+    { canList: true, mode: "raft" },
   );
 
   async output(args: string[]): Promise<Program> {
@@ -95,19 +95,6 @@ it("WR-1 follows links, covers streams, and allows the way to a listed path", as
     ...["out EROFS", "in ok", "link ok", "stream EROFS", "parent ok", "side ok"],
     ...["sibling EROFS", "away EROFS", "hither EROFS"],
     expect.stringMatching(/^EROFS: .* open 'b': .* NORNICDB_FILES, or in NORNICDB_LOCAL_FILES/),
-  ]);
-});
-
-it("WR-4 only records below the format level, and refuses from the raise on", async () => {
-  const machine = new Guarded();
-  machine.setState({ hasLevel: false });
-  const raise = `fs.writeFileSync(".nornic/local/write-state", '{"hasLevel":true}')`;
-  const write = `await attempt("write", () => fs.appendFileSync("a.log", "x"));`;
-  expect(await machine.script(`${write} ${write} ${raise}; ${write}`)).toEqual([
-    ...["write ok", "write ok", "write EROFS"],
-  ]);
-  expect(readFindings(machine.policy.journal).map(({ kind }) => kind)).toEqual([
-    ...["written", "refused"],
   ]);
 });
 

@@ -5,7 +5,7 @@ import path from "node:path";
 import Database from "better-sqlite3";
 import { onTestFinished } from "vitest";
 import { FileMember } from "../../../pkg/files/thread/member.js";
-import { CUTS_LEVEL } from "../../../pkg/sqlite/format/files.js";
+import { LEVEL_FLOOR } from "../../../pkg/replication/ports/format-level.js";
 import { Entries } from "../../contract/entries.js";
 import { scratchDirectory } from "./cluster.js";
 import { command, Replica } from "./replica.js";
@@ -17,9 +17,9 @@ export class FileLog {
   /** Runs before each entry is applied, and may throw or wait. */
   beforeSend = (_entry) => {};
 
-  constructor(level = CUTS_LEVEL) {
+  constructor() {
     onTestFinished(() => this.replica.destroy());
-    this.replica.apply([this.entries.level(level)]);
+    this.replica.apply([this.entries.level(LEVEL_FLOOR)]);
   }
 
   run(one) {
@@ -155,8 +155,8 @@ export class Disk {
   }
 }
 
-export async function pair(files = {}, settings = {}, level = CUTS_LEVEL) {
-  const log = new FileLog(level);
+export async function pair(files = {}, settings = {}) {
+  const log = new FileLog();
   const leader = await new Disk(log, files, settings).lead();
   return { log, leader, follower: await new Disk(log, {}, settings).follow() };
 }

@@ -1,9 +1,7 @@
 /** How a thread that uses the drivers reaches the machine's node, from its first open or listen on. */
 
-import { existsSync } from "node:fs";
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
-import { sqliteFile } from "../../../data-dir/layout.js";
 import { adoptPolicy, checkDatabase } from "../../../files/unlisted/guard-calls.js";
 import { writePolicy } from "../../../files/unlisted/policy.js";
 import type { WritePolicy } from "../../../files/unlisted/record.js";
@@ -51,11 +49,9 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
   return started.node;
 }
 
-/** Until the node has run, only a member without data can know that its cluster is new. */
 function policyWithoutRun(): WritePolicy {
   const { files, config } = applicationSettings(process.env);
-  const hasLevel = !existsSync(sqliteFile(config));
-  return writePolicy(files, { canList: false, mode: config.mode, hasLevel });
+  return writePolicy(files, { canList: false, mode: config.mode });
 }
 
 /**

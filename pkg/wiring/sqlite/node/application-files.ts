@@ -11,10 +11,8 @@ import {
   reportStateProblems,
   stateProblemsOf,
 } from "../../../replication/client/state-problems.js";
-import { reportUpgradeObstacle } from "../../../replication/client/upgrade-obstacles.js";
 import type { Logger } from "../../../runtime/index.js";
 import { invalid } from "../../../sqlite/errors.js";
-import { CUTS_LEVEL } from "../../../sqlite/format/files.js";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { ApplicationSettings } from "../application-settings.js";
@@ -88,7 +86,7 @@ export class ApplicationFiles {
   ): Promise<ApplicationFiles> {
     const { replicator } = node;
     const usage = () => applicationFilesOf(replicator)?.service?.status;
-    const unlisted = reportUnlistedFiles({ node, machine, settings, logger, canList, usage });
+    const unlisted = reportUnlistedFiles({ node, settings, logger, canList, usage });
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
     const { FileService } = await import("../../../files/node/service.js");
     const { sender } = node.connectionDeps;
@@ -108,15 +106,8 @@ export class ApplicationFiles {
     );
     const files = new ApplicationFiles(replicator, unlisted, service);
     if (socketFile === undefined) return files;
-    files.#outputDeps = {
-      calls: service.calls,
-      replicator,
-      socketFile,
-      hasLevel: () => machine.format().level >= CUTS_LEVEL,
-      applyListeners: machine.feed.listeners,
-    };
+    files.#outputDeps = { calls: service.calls, replicator, socketFile };
     reportStateProblems(replicator, () => files.#output?.problems() ?? []);
-    reportUpgradeObstacle(replicator, () => files.#output?.upgradeObstacle());
     return files;
   }
 

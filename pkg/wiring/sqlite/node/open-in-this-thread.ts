@@ -84,9 +84,6 @@ export async function openInThisThread(
         commitTimeoutMs: config.logKeeping.commitTimeoutMs,
       };
       expectSupervisors(replicator);
-      // A slow standby of 0.9.0 serves stale data unless its primary responds to this topic.
-      if (config.mode === "ha_standby")
-        replicator.memberCalls.serve("sqlite is primary", () => replicator.isLeader());
       const node = await createNode(deps, config, options.metrics);
       transactions = new Transactions(node, system);
       if (!definition.hasOnlyFiles)

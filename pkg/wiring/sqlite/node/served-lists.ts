@@ -7,6 +7,7 @@ import path from "node:path";
 import { sh } from "../../../base/shell.js";
 import { type FileSettings, ListedPaths } from "../../../files/listed-paths.js";
 import type { FileService } from "../../../files/node/service.js";
+import { attempt } from "../../../files/unlisted/record.js";
 import { problem } from "../../../replication/catalogue.js";
 import { pathDefectIn, reportStateProblems } from "../../../replication/client/state-problems.js";
 import type { HealthProblem } from "../../../replication/problem.js";
@@ -15,11 +16,7 @@ import { repeatInBackground } from "../../../runtime/node/time.js";
 import { LoggedFiles } from "../../../sqlite/file/file-tables.js";
 import { readMetadata } from "../../../sqlite/file/metadata.js";
 import { nameOf, pathBelow } from "../../../sqlite/format/files.js";
-import {
-  hasSamePaths,
-  SERVED_LISTS_LEVEL,
-  type ServedList,
-} from "../../../sqlite/format/served-list.js";
+import { hasSamePaths, type ServedList } from "../../../sqlite/format/served-list.js";
 import { isAdoptable } from "../../../sqlite/writer/adopt.js";
 import type { HostedNode } from "./application-node.js";
 import { leftDatabaseOf } from "./application-path.js";
@@ -40,8 +37,6 @@ export class ServedLists {
   #problem: HealthProblem | undefined;
   #examined = "";
   #checks = 0;
-  /** The term of an instance that has started below `SERVED_LISTS_LEVEL`. */
-  #unrecordedTerm: number | undefined;
 
   constructor(hosted: HostedNode, settings: FileSettings) {
     const paths = settings.listed.map((root) => nameOf({ root, path: "" })).sort();
@@ -51,7 +46,7 @@ export class ServedLists {
     this.#own = { paths, hasDatabase: settings.database !== undefined };
     reportStateProblems(hosted.node.replicator, () => (this.#problem ? [this.#problem] : []));
     // The next check repeats one that has failed, as while a snapshot replaces the replica.
-    const check = (): void => void this.#check().catch(() => {});
+    const check = (): void => attempt(() => this.#check());
     hosted.ready.then(
       () => {
         check();
@@ -80,27 +75,22 @@ export class ServedLists {
     const former = this.#lacksDatabase() ? leftDatabaseOf(this.#settings.dataDir) : undefined;
     await prepareFiles();
     if (former && service) await listFormerDatabase(former, machine, service, this.#settings);
-    this.#unrecordedTerm = term;
-    await this.#record();
+    if (term !== undefined) await this.#record(term);
     this.#problem = undefined;
   }
 
-  async #check(): Promise<void> {
-    const { node, machine } = this.#hosted;
+  #check(): void {
+    const { machine } = this.#hosted;
     if (machine.replacing !== undefined || machine.feed.isClosed) return;
     this.#checks += 1;
     const round = Math.floor(this.#checks / CHECKS_PER_EXAMINATION);
-    const state = JSON.stringify([round, machine.format().level, this.#lists()]);
+    const state = JSON.stringify([round, this.#lists()]);
     if (state !== this.#examined) this.#problem = this.#examine();
     this.#examined = state;
-    if (node.replicator.isLeader()) await this.#record();
   }
 
-  async #record(): Promise<void> {
-    const { node, machine } = this.#hosted;
-    const term = this.#unrecordedTerm;
-    if (term === undefined || machine.format().level < SERVED_LISTS_LEVEL) return;
-    this.#unrecordedTerm = undefined;
+  async #record(term: number): Promise<void> {
+    const { node } = this.#hosted;
     const [last] = this.#lists();
     if (last?.hasDatabase === this.#own.hasDatabase && hasSamePaths(last, this.#own)) return;
     const { sender } = node.connectionDeps;
@@ -150,11 +140,6 @@ export class ServedLists {
   }
 
   #examineUnnamed(): HealthProblem | undefined {
-    if (this.#hosted.machine.format().level < SERVED_LISTS_LEVEL)
-      return omission(
-        `without NORNICDB_SQLITE_FILE, this member starts no instance below format level ${SERVED_LISTS_LEVEL}`,
-        "restart it with that variable, or upgrade every member and run nornicctl upgrade finish",
-      );
     if (!this.#lacksDatabase()) return undefined;
     const left = leftDatabaseOf(this.#settings.dataDir)?.file;
     if (left && this.#paths.isListed(left) && !this.#paths.isLeftOut(left)) return undefined;

@@ -20,8 +20,8 @@ export async function hostInThread(
     isSupervised: false,
   });
   const { files, logger } = settings;
-  const unlisted = reportUnlistedFiles({ node, machine, settings: files, logger, canList: false });
-  // The level is not known earlier. The handles report a failed setup.
+  const unlisted = reportUnlistedFiles({ node, settings: files, logger, canList: false });
+  // The handles report a failed setup.
   ready.then(() => unlisted.watch()).catch(() => {});
   machine.feed.listeners.add(() => machine.feed.isClosed && unlisted.unwatch());
   node.shareFile(() => post({ kind: "recall" }));

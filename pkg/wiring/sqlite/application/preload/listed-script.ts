@@ -15,9 +15,9 @@ export function refuseListedScript(): void {
   const [policy, script = ""] = [env[POLICY_VARIABLE], argv[1]];
   if (!policy || env.NORNIC_PAST_ENTRY || STARTER.test(script)) return;
   env.NORNIC_PAST_ENTRY = "1";
-  const { settings, state } = JSON.parse(policy) as WritePolicy;
+  const { settings } = JSON.parse(policy) as WritePolicy;
   const isInline = execArgv.some((one) => /^(-[ep]+$|--eval|--print)/.test(one));
-  if (!state.hasLevel || settings.listed.length === 0 || isInline || !script) return;
+  if (settings.listed.length === 0 || isInline || !script) return;
   const refusal = refusalOfScript(script, new PathRules(settings), settings);
   if (refusal === undefined) return;
   writeStandardError(`nornic-replication: ${refusal}\n`);
