@@ -64,9 +64,35 @@ function writeCsv(
       ...names.map((name) => (random.chance(1, 6) ? "" : random.pick(COLUMNS[name]!))),
       ...(random.chance(1, 40) ? ["extra"] : []),
     ]);
-  const lines = [[...roles, ...names], ...rows].map((row) => row.map(quote).join(delimiter));
+  const step = random.chance(1, 8) ? random.pick([1, 1, 7]) : 0;
+  const lines = [[...roles, ...names], ...rows]
+    .map((row, at) => (step === 0 ? row : [at === 0 ? "" : `${step * (at - 1)}`, ...row]))
+    .map((row) => row.map(quote).join(delimiter));
   const text =
     random.pick(["", "", "\ufeff", "Report\n\n"]) + lines.join(random.pick(["\n", "\r\n"]));
+  writeFileSync(file, text);
+  return text;
+}
+
+/** Each field has one type, which both releases keep. */
+const FIELDS: Readonly<Record<string, readonly string[]>> = {
+  name: ['"Ada"', '"é😀"', '" x "', '"NA"', '""'],
+  zip: ['"02134"', '"10001"'],
+  count: ["0", "-5", "9007199254740993"],
+  price: ["7.0", "9.5"],
+  flag: ["true", "false"],
+  tags: ["[]", '["1","a"]', "[1.0,2.5]"],
+};
+
+function writeJson(random: SeededRandom, roles: readonly string[]): string {
+  const omitsNulls = random.chance(1, 4);
+  const records = random.shuffle([1, 2, 3, 4]).map((id) => [
+    ...roles.map((role, at) => `"${role}":${at === 0 ? id : random.between(1, 4)}`),
+    ...Object.entries(FIELDS)
+      .map(([name, values]) => `"${name}":${random.chance(1, 6) ? null : random.pick(values)}`)
+      .filter((field) => !omitsNulls || !field.endsWith(":null")),
+  ]);
+  const text = records.map((fields) => `{${fields}}\n`).join("");
   writeFileSync(file, text);
   return text;
 }
@@ -86,14 +112,16 @@ interface Difference {
   readonly old: Outcome;
   readonly now: Outcome;
   readonly options: ImportOptions;
-  /** The two plans give a column different types. */
-  readonly isRetyped: boolean;
+  /** The content of the file; empty for an export. */
+  readonly text: string;
 }
 
 /** Each has a line in the upgrade notes. Empty this list after a release. */
 const INTENDED: Readonly<Record<string, (difference: Difference) => boolean>> = {
-  "a column that would lose a trailing zero is refused": ({ before, now }) =>
-    /is ambiguous: as a number/.test(now.error) && isDeepStrictEqual(now.content, before),
+  "an unnamed first column that does not count the rows is refused": ({ before, now, text }) =>
+    /^"?7\b/m.test(text) && isDeepStrictEqual(now.content, before),
+  "a field that a JSON record omits is not removed": ({ before, text }) =>
+    before.length > 0 && text.startsWith("{") && !text.includes(":null"),
 };
 
 async function clear(): Promise<void> {
@@ -101,18 +129,13 @@ async function clear(): Promise<void> {
 }
 
 /** @returns false after an intended difference, from which on the stores cannot be compared */
-async function agree(source: ImportSource, options: ImportOptions, context: string) {
+async function agree(source: ImportSource, options: ImportOptions, seed: number, text = "") {
   const before = await graphContent(previous);
-  const plans: unknown[] = [];
-  const planned: ImportOptions = { ...options, onPlan: ({ columns }) => void plans.push(columns) };
-  const old = await outcomeOf(previous, source, planned);
-  const now = await outcomeOf(current, source, planned);
-  const isRetyped = plans.length === 2 && !isDeepStrictEqual(plans[0], plans[1]);
+  const old = await outcomeOf(previous, source, options);
+  const now = await outcomeOf(current, source, options);
   if (isDeepStrictEqual(now, old)) return true;
-  if (
-    !Object.values(INTENDED).some((explains) => explains({ before, old, now, options, isRetyped }))
-  )
-    expect(now, JSON.stringify({ context, options, before })).toEqual(old);
+  if (!Object.values(INTENDED).some((explains) => explains({ before, old, now, options, text })))
+    expect(now, JSON.stringify({ seed, source, text, options, before })).toEqual(old);
   return false;
 }
 
@@ -122,7 +145,8 @@ async function compareSeed(seed: number): Promise<boolean> {
   const names = random.shuffle(Object.keys(COLUMNS)).slice(0, random.between(1, 3));
   await clear();
   for (const isNodes of [true, false, random.chance(1, 2)]) {
-    const text = writeCsv(random, isNodes ? ["id"] : ["from", "to"], names);
+    const roles = isNodes ? ["id"] : ["from", "to"];
+    const text = seed % 4 === 0 ? writeJson(random, roles) : writeCsv(random, roles, names);
     const createEndpoints = random.pick(["P", "P", undefined]);
     const source = isNodes ? NODES : { relationships: [{ file, type: "R", createEndpoints }] };
     const options = random.pick<ImportOptions>([
@@ -131,12 +155,12 @@ async function compareSeed(seed: number): Promise<boolean> {
       { key: [isNodes ? "P:id" : "R:from,to"], skipBadRows: true },
       { existing: random.pick(["update", "keep", "replace"] as const) },
     ]);
-    if (!(await agree(source, options, `seed ${seed}: ${text}`))) return false;
+    if (!(await agree(source, options, seed, text))) return false;
   }
   const path = join(folder, `all.${random.pick(["csv", "json", "jsonl", "graphml", "cypher"])}`);
   await random.pick([previous, current]).export(path);
   await clear();
-  return agree(path, {}, `seed ${seed}: ${path}`);
+  return agree(path, {}, seed);
 }
 
 it.each(partsOf(Number(process.env.SIM_SEED ?? 1), SEEDS, Math.ceil(SEEDS / 50)))(
@@ -157,6 +181,10 @@ it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, {
     `id,name,price,year\n${Array.from({ length: count }, (_, id) => `${id},n${id},${id}.5,${year}\n`).join("")}`;
   const links = (step: number) =>
     `from,to,w\n${Array.from({ length: 20_000 }, (_, id) => `${id},${(id * 7 + step) % 20_000},${id}\n`).join("")}`;
+  const records = (year: number) =>
+    Array.from({ length: 20_000 }, (_, at) =>
+      JSON.stringify({ id: 20_000 + at, name: `n${at}`, price: at + 0.5, year, tags: ["a", at] }),
+    ).join("\n");
   const relationships = { relationships: [{ file, type: "R" }] };
   await clear();
   for (const graph of [previous, current])
@@ -164,6 +192,8 @@ it(`no import takes more than ${CPU_RATIO_MAX} times the CPU time`, {
   for (const [name, text, source, runs] of [
     ["new nodes", people(20_000, 1), NODES, 1],
     ["updated nodes", people(20_000, 2), NODES, 1],
+    ["new JSON records", records(1), NODES, 1],
+    ["updated JSON records", records(2), NODES, 1],
     ["few nodes among many", people(200, 3), NODES, 20],
     ["new relationships", links(1), relationships, 1],
     ["further relationships", links(2), relationships, 1],

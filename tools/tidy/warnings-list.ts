@@ -207,8 +207,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "is read with a decimal point": "The digits stay as written; a column in doubt is refused.",
   "skipped the text above line": "The text is a title that does not have the table's columns.",
   "skipped empty rows or repeated headers": "These rows hold no values.",
-  "ignored the first column":
-    "It holds only integers, as row numbers are; other values are refused.",
+  "ignored the first column": "It counts the rows from 0 or 1; other values are refused.",
   "in JSON's notation": "APOC writes lists and points so, and the file has its header.",
   "although neo4j-admin reads it as false":
     "The header declares a boolean, and the text means true.",

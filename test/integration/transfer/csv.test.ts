@@ -129,6 +129,38 @@ describe("a file as people save it", () => {
     expect(await properties()).toEqual([{ mpg: 21 }]);
   });
 
+  it.each([
+    ["from 0", "0,a\n1,b\n2,c\n", true],
+    ["from 1", '"1",a\n"2",b\n"3",c\n', true],
+    ["of concatenated files", "0,a\n1,b\n,v\n0,c\n", true],
+    ["that are ids", "10452,a\n20981,b\n30000,c\n", false],
+    ["that are consecutive ids", "10452,a\n10453,b\n10454,c\n", false],
+    ["with a gap", "0,a\n1,b\n3,c\n", false],
+    ["in another order", "1,a\n0,b\n2,c\n", false],
+    ["that repeat", "1,a\n2,b\n1,c\n", false],
+    ["with leading zeros", "1,a\n02,b\n03,c\n", false],
+  ])(
+    "drops an unnamed first column only if it counts the rows: numbers %s",
+    async (_, rows, drops) => {
+      const files = { "f.csv": `,v\n${rows}` };
+      const output = await node.import("--nodes N=f.csv --skip-bad-rows", files);
+      expect(output).toMatch(
+        drops ? /3 created.*ignored the first column/s : /0 created.*3 rejected/,
+      );
+      expect(await node.import("--table t f.csv")).toMatch(
+        drops ? /3 created/ : /^failed.*no name/,
+      );
+    },
+  );
+
+  it("takes the name of an unnamed first column from --header", async () => {
+    await node.import("--nodes N=f.csv --header code,v", { "f.csv": ",v\n10452,a\n20981,b\n" });
+    expect(await node.values("MATCH (n) RETURN n{.*} ORDER BY n.v")).toEqual([
+      { code: 10452, v: "a" },
+      { code: 20981, v: "b" },
+    ]);
+  });
+
   it("infers a type only if no value loses anything", async () => {
     const { warnings } = await load(
       "id,phone,code,card,big,flag,gap,word,mixed\n1,+4930,1e5,12345678901234567890,9007199254740993,TRUE,\\N,NA,1\n2,+4940,2e5,1,1,false,3,x,one\n",

@@ -141,10 +141,12 @@ async function visitValues<C extends Column>(
   if (columns.length === 0) return;
   run.beginPhase("checking", table.size);
   let count = 0;
-  for (const { line, fields } of table.rows()) {
+  for (const { line, fields, values } of table.rows()) {
     // The values of a row with another number of fields may be in the wrong columns.
     if (table.fits(fields))
       for (const column of columns) {
+        // A JSON number does not show how the strings beside it are written.
+        if (values && typeof values[column.at] !== "string") continue;
         const text = column.stats.isText ? undefined : fields[column.at]?.trim();
         if (text) visit(column, text, line);
       }

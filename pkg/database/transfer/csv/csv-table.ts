@@ -43,6 +43,7 @@ export class CsvTable implements Table {
   readonly #hasHeaderLine: boolean;
   /** Whether the file puts a space after each delimiter. */
   readonly #isSpaced: boolean;
+  /** The columns that must have no values. */
   readonly #unnamed: readonly number[];
   #hasNotedQuotes = false;
 
@@ -69,14 +70,40 @@ export class CsvTable implements Table {
     this.names = headerNames(run.options.spreadsheet ? fields.map(fromSpreadsheet) : fields);
     this.#isSpaced =
       !given && fields.length > 1 && fields.slice(1).every((one) => one?.[0] === " ");
-    this.#unnamed = this.names.flatMap((name, at) => (name === "" && at > 0 ? at : []));
     if (this.#layout.hasTitle)
       run.warn(
         `${first.path}: skipped the text above line ${own?.line}; --skip-lines overrides this`,
       );
-    if (this.names[0] === "")
-      run.warn(`${first.path}: ignored the first column, which has no name`);
     if (!given && run.options.skipLines === undefined) this.#checkHeader(own?.line ?? 1);
+    const isNumbered = this.names[0] === "" && this.#hasRowNumbers();
+    this.#unnamed = this.names.flatMap((name, at) =>
+      name === "" && (at > 0 || !isNumbered) ? at : [],
+    );
+    if (isNumbered)
+      run.warn(
+        `${first.path}: ignored the first column, which has no name and only numbers the rows`,
+      );
+  }
+
+  /**
+   * pandas and R write their index first, without a name. It holds no data if it counts the rows
+   * from 0 or 1. The count may restart in a further file, and after a repeated header.
+   */
+  #hasRowNumbers(): boolean {
+    let next: number | undefined;
+    for (const file of this.#files) {
+      const counts = { read: 0 };
+      let last = Number.NEGATIVE_INFINITY;
+      for (const { fields } of this.#dataRecords(file, counts)) {
+        const text = fields[0]?.trim();
+        if (!text) continue;
+        const mayStart = counts.read > last + 1 && (text === "0" || text === "1");
+        if (!mayStart && text !== next?.toString()) return false;
+        next = Number(text) + 1;
+        last = counts.read;
+      }
+    }
+    return true;
   }
 
   get dialect(): string {
@@ -100,8 +127,12 @@ export class CsvTable implements Table {
     return /^[^\n]*\r\n/.test(start);
   }
 
-  itemsOf(_at: number, text: string, separator: string): readonly string[] {
-    return text.split(separator);
+  idOf(field: string | null | undefined): string {
+    return field?.trim() ?? "";
+  }
+
+  mayDeclare(): boolean {
+    return true;
   }
 
   /** The first column whose values all stand in apostrophes, unless the quote is known; or -1. */
@@ -274,16 +305,15 @@ export class CsvTable implements Table {
       this.#run.warn(`${file}: ignored values in columns without a name`);
       return;
     }
+    const numbering = at === 0 ? ", and does not count the rows from 0 or 1" : "";
     const cause =
       at < length
-        ? `column ${at + 1} has a value but no name; --header names the columns`
+        ? `column ${at + 1} has a value but no name${numbering}; --header names the columns`
         : `it has ${fields.length} fields, and the header has ${length}: a value with ${JSON.stringify(this.delimiter)} needs quotes`;
     throw new RecordError(`${cause}; --ignore-extra-columns drops the extra values`);
   }
 
   #unnamedValue(fields: Fields): number {
-    // pandas and R write their index first, without a name. Only row numbers may be dropped.
-    if (this.names[0] === "" && /\D/.test(fields[0]?.trim() ?? "")) return 0;
     for (const at of this.#unnamed) if (fields[at]?.trim()) return at;
     for (let at = this.names.length; at < fields.length; at += 1) if (fields[at]?.trim()) return at;
     return -1;

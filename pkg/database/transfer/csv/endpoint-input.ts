@@ -2,6 +2,7 @@ import type { JsonValue } from "../../../base/index.js";
 import { storedName } from "../../../storage/values/stored.js";
 import { RecordError, shown } from "../errors.js";
 import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.js";
+import { isTemporal } from "../import/untyped-values.js";
 import { KeySet } from "../key-set.js";
 import { parseText } from "../typed-text.js";
 import type { IdGroup } from "./graph-input.js";
@@ -18,6 +19,7 @@ export class EndpointInput implements GraphInput {
   readonly idColumn: GraphInput["idColumn"];
   readonly #inputs: readonly GraphInput[];
   readonly #stored: StoredColumn | undefined;
+  readonly #hasTemporalKeys: boolean;
   #type: "long" | "string" | undefined;
 
   /** @param examples - one stored key of each type */
@@ -39,20 +41,18 @@ export class EndpointInput implements GraphInput {
         use: "id",
         style: { decimal: "." },
       });
+    this.#hasTemporalKeys = examples?.every(isTemporal) ?? false;
     this.size = inputs.reduce((sum, { size }) => sum + size, 0);
   }
 
   *read(): Generator<EntityRecord> {
     const { label, property = "id" } = this.impliedGroup;
     const labels = label === "" ? [] : [label];
-    this.#type ??= this.#inferType();
     const seen = new KeySet();
     try {
-      for (const [{ file, line }, value] of this.#values()) {
+      for (const [{ file, line }, value, typed] of this.#values()) {
         if (!seen.add(0, value)) continue;
-        const key = this.#stored
-          ? this.#stored.read(value).value
-          : parseText(value, this.#type, {});
+        const key = this.#keyOf(value, typed);
         const properties = { [storedName(property)]: key ?? value };
         // Only a missing endpoint reaches this check.
         const reject = (): never => {
@@ -74,13 +74,21 @@ export class EndpointInput implements GraphInput {
     }
   }
 
+  /** @returns undefined if the stored keys leave the type in doubt */
+  #keyOf(text: string, typed: JsonValue | undefined): JsonValue | undefined {
+    if (typed !== undefined && !(typeof typed === "string" && this.#hasTemporalKeys)) return typed;
+    if (this.#stored) return this.#stored.read(text).value;
+    this.#type ??= this.#inferType();
+    return parseText(text, this.#type, {});
+  }
+
   #inferType(): "long" | "string" {
     if (this.impliedGroup.hasStringIds) return "string";
     for (const [, value] of this.#values()) if (!isCanonicalInteger(value)) return "string";
     return "long";
   }
 
-  *#values(): Generator<readonly [EntityRecord, string]> {
+  *#values(): Generator<readonly [EntityRecord, text: string, typed: JsonValue | undefined]> {
     const { label } = this.impliedGroup;
     for (const input of this.#inputs) {
       const sides = (["from", "to"] as const).filter(
@@ -88,7 +96,12 @@ export class EndpointInput implements GraphInput {
       );
       for (const record of sides.length > 0 ? input.read("relationship") : [])
         if (isEntity(record) && record.put.op === "put_edge")
-          for (const side of sides) yield [record, record.put[side].slice(prefixOf(label).length)];
+          for (const side of sides)
+            yield [
+              record,
+              record.put[side].slice(prefixOf(label).length),
+              record.endpointKeys?.[side],
+            ];
     }
   }
 }

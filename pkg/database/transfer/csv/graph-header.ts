@@ -23,7 +23,7 @@ export interface HeaderColumn {
 export interface GraphHeader {
   /** The program whose names of roles the header uses. */
   readonly style: "neo4j-admin" | "Gremlin" | "APOC" | "plain";
-  /** Whether a column without a type holds strings. */
+  /** Whether a CSV column without a type holds strings. */
   readonly isTyped: boolean;
   readonly columns: readonly HeaderColumn[];
 }
@@ -42,7 +42,8 @@ const GREMLIN = { "~id": "ID", "~label": "LABEL", "~from": "START_ID", "~to": "E
 
 /** @param needsId - the file may hold nodes, and no option names their id column */
 export function parseGraphHeader(table: Table, needsId: boolean): GraphHeader {
-  const { names: given, path } = table;
+  const { path } = table;
+  const given = table.names.map((name, at) => (table.mayDeclare(at) ? name : ""));
   const names = given.map((name) =>
     name.replace(/^(_id|_start|_end):id$|^(_labels|_type):label$/, "$1$2"),
   );
@@ -64,14 +65,15 @@ export function parseGraphHeader(table: Table, needsId: boolean): GraphHeader {
   if (has(/:start_id\b/i)) caselessRoles.push("TYPE");
   else if (needsId && ids.length === 1 && has(/:id\b/i)) caselessRoles.push("ID", "LABEL");
   const columns = names.map((text, at): HeaderColumn => {
+    if (!table.mayDeclare(at)) return { at, name: table.names[at] as string, options: {} };
     if (Object.hasOwn(aliases, text)) return { at, name: "", role: aliases[text], options: {} };
     return parseColumn(text, at, isApoc ? [] : caselessRoles, (problem) => fail(text, problem));
   });
   const hasRoles = columns.some(({ role }) => role !== undefined && role !== "IGNORE");
   for (const column of columns) {
     const { name, role, type, isList } = column;
-    const text = names[column.at] as string;
-    if (hasRoles && !isApoc && !role && !type && FIELD.test(text))
+    const text = names[column.at] || name;
+    if (hasRoles && !isApoc && !role && !type && FIELD.test(names[column.at] as string))
       throw fail(text, "has an unknown type; if that is part of its name, append :string");
     const isTwin = (other: HeaderColumn) =>
       other.at < column.at &&
@@ -83,11 +85,11 @@ export function parseGraphHeader(table: Table, needsId: boolean): GraphHeader {
   }
   const other = has(/^~(id|from)$/) ? "Gremlin" : hasRoles ? "neo4j-admin" : "plain";
   const style = isApoc ? "APOC" : other;
-  if (!table.readingOf) return { style, isTyped: isApoc ? usesTypes : hasRoles, columns };
-  const typed = (one: HeaderColumn): HeaderColumn =>
-    table.isStructured?.(one.at) && !one.type ? { ...one, type: "json" } : one;
-  return { style, isTyped: false, columns: columns.map(typed) };
+  return { style, isTyped: isApoc ? usesTypes : hasRoles, columns };
 }
+
+/** The name of a column without its last suffix, which may be a type or a role. */
+export const withoutSuffix = (text: string): string => FIELD.exec(text)?.[1]?.trim() ?? text;
 
 function parseColumn(
   text: string,

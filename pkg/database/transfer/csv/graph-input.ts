@@ -1,13 +1,12 @@
-import type { JsonValue } from "../../../base/index.js";
 import { sh } from "../../../base/shell.js";
-import { setOwn, storedName } from "../../../storage/values/stored.js";
+import { storedName } from "../../../storage/values/stored.js";
 import { inputError, RecordError, shown } from "../errors.js";
-import { parseApocCell } from "../import/apoc-values.js";
 import { declaredKeys } from "../import/entity-key.js";
 import { hasEntities } from "../import/existing-entities.js";
 import {
   DEFAULT_TYPE,
   type EntityKind,
+  type EntityRecord,
   type GraphInput,
   type GraphRecord,
   NO_ID,
@@ -17,12 +16,11 @@ import {
   toBadRow,
 } from "../import/graph-input.js";
 import type { ImportRun } from "../import/import-run.js";
-import { isNumeric } from "../import/untyped-values.js";
+import { isNumeric, isTemporal } from "../import/untyped-values.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import type { ImportPlan, NodeFiles, RelationshipFiles } from "../options.js";
 import {
   ASSUMED_UTC,
-  parseText,
   type TextStyle,
   type TextType,
   textTypeNamed,
@@ -35,10 +33,13 @@ import { CsvTable } from "./csv-table.js";
 import { assignColumns, type GraphColumns } from "./graph-columns.js";
 import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.js";
 import type { Fields } from "./header-line.js";
+import { JsonTable } from "./json-table.js";
+import { convertValue, keepUnchanged, storedValue, textOf } from "./json-values.js";
 import { NULL_MARKER, withoutPadding } from "./numbers.js";
+import { type PropertyColumn, PropertyReader } from "./property-reader.js";
 import { type Field, retypeFields } from "./stored-column.js";
 import { type Owners, StoredColumns } from "./stored-columns.js";
-import { type SurveyedColumn, sampleRows, type Table } from "./table.js";
+import { type CsvRow, type JsonValues, sampleRows, type Table } from "./table.js";
 
 type Spec = NodeFiles & RelationshipFiles;
 
@@ -49,23 +50,6 @@ export interface IdGroup extends NodeGroup {
   readonly hasStringIds: boolean;
   /** A property that may be the key, but the element ids leave that in doubt. */
   readonly possibleKey?: string | undefined;
-}
-
-export interface PropertyColumn {
-  readonly at: number;
-  readonly name: string;
-  readonly key: string;
-  type: TextType;
-  readonly isList: boolean;
-  readonly dimensions: number | undefined;
-  /** A value in JSON's notation is a list or a point. */
-  readonly mayBeJson: boolean;
-  /** Undefined if the type is declared. */
-  readonly stats: ColumnStats | undefined;
-  readonly style: TextStyle;
-  /** The stored values of the property decide its type, and `type` does not. */
-  readonly isStored: boolean;
-  readonly isKey: boolean;
 }
 
 /** JSON's punctuation and field names in the operation of one entity. */
@@ -81,7 +65,7 @@ export class CsvGraphInput implements GraphInput {
   readonly roles: GraphColumns;
   readonly spec: Spec;
   readonly labels: readonly string[];
-  readonly columns: readonly string[];
+  readonly readsStoredTypes: boolean;
   /** The columns whose type or decimal separator is inferred. */
   readonly open: readonly OpenColumn[];
   /** The columns whose type neither the header nor an option declares. */
@@ -96,6 +80,9 @@ export class CsvGraphInput implements GraphInput {
   readonly #header: GraphHeader;
   readonly #arrayDelimiter: string;
   readonly #stored: StoredColumns;
+  /** The untyped columns that no option converts either. */
+  readonly #undeclared: readonly HeaderColumn[];
+  readonly #json: JsonTable | undefined;
   /** Whether an endpoint column holds only integers and null markers, by its position. */
   readonly #isIntegerColumn = new Map<number, boolean>();
 
@@ -103,6 +90,8 @@ export class CsvGraphInput implements GraphInput {
     this.#run = run;
     this.spec = spec;
     this.table = table;
+    this.#json = table instanceof JsonTable ? table : undefined;
+    this.readsStoredTypes = this.#json === undefined;
     this.#header = parseGraphHeader(this.table, kind !== "relationship" && spec.id === undefined);
     const keys = declaredKeys(run.options);
     const declared = keys.find(({ label }) => spec.labels?.includes(label))?.properties;
@@ -117,19 +106,26 @@ export class CsvGraphInput implements GraphInput {
     this.kinds = kinds;
     this.size = this.table.size;
     this.labels = [...(spec.labels ?? []), ...(id?.options.label ? [id.options.label] : [])];
-    this.columns = properties.map(({ name }) => storedName(name));
     this.hasIntegerIds = id !== undefined && this.#declaredType(id) === "long";
     this.#arrayDelimiter = run.options.arrayDelimiter ?? ";";
-    this.open = properties.flatMap((column): OpenColumn[] => {
-      const { at, name, isList } = column;
-      const type = this.#declaredType(column);
-      if (isList || (type ?? "double") !== "double") return [];
-      return [{ at, name, use: type ? "number" : at === (key ?? id)?.at ? "id" : "property" }];
-    });
     this.untyped = properties.filter(({ role, type, options }) =>
       role === "ID" ? !(options["id-type"] ?? run.options.idType) : type === undefined,
     );
-    this.#stored = new StoredColumns(run, this.untyped);
+    const overrides = overridesOf(run.options);
+    this.#undeclared = this.untyped.filter(({ name }) => !overrides.has(name));
+    this.open = properties.flatMap((column): OpenColumn[] => {
+      const { at, name, isList } = column;
+      const type = this.#declaredType(column);
+      if (isList || (type ?? "double") !== "double" || this.#keepsTypes(column)) return [];
+      return [{ at, name, use: type ? "number" : at === (key ?? id)?.at ? "id" : "property" }];
+    });
+    // JSON cannot express a temporal value, and as a string such a key would match no stored one.
+    const isTextKey = ({ at, name }: HeaderColumn) =>
+      this.#json?.summaries[at]?.types.has("string") &&
+      (at === (key ?? id)?.at || this.#isInKey(name));
+    this.#stored = this.#json
+      ? new StoredColumns(run, this.#undeclared.filter(isTextKey), (all) => all.every(isTemporal))
+      : new StoredColumns(run, this.untyped);
     const [label] = this.labels;
     if (
       label !== undefined &&
@@ -159,14 +155,14 @@ export class CsvGraphInput implements GraphInput {
       const stored = types && (types.some(isNumeric) ? "numbers" : "other");
       return { ...column, stored, isKey: this.#isInKey(column.name) };
     });
-    const surveyed = await this.#surveyColumns(open);
-    const allowsMidnight = !(this.table instanceof CsvTable);
+    const hasText = ({ at }: OpenColumn) => this.#json?.summaries[at]?.types.has("string") ?? true;
+    const surveyed = await surveyColumns(this.#run, this.table, open.filter(hasText));
+    const allowsMidnight = this.#json !== undefined;
     const [common, other] = new Set([...surveyed.values()].flatMap((one) => one.decimal ?? []));
     this.properties = this.roles.properties.map((column) => {
       const { at, name, isList = false, dimensions, options } = column;
       const own = surveyed.get(at);
-      const given = (own ?? this.table.readingOf?.(at))?.decimal;
-      const separator = given ?? decimal ?? (other === undefined ? common : undefined);
+      const separator = own?.decimal ?? decimal ?? (other === undefined ? common : undefined);
       const onAssumedUtc = (zoned: string): void =>
         this.#note(
           name,
@@ -175,38 +171,53 @@ export class CsvGraphInput implements GraphInput {
       const { timezone, crs } = options;
       const style = { decimal: separator, dateOrder, timezone, crs, onAssumedUtc, allowsMidnight };
       const declared = this.#declaredType(column);
-      const type = declared ?? own?.type ?? "string";
+      const keepsTypes = this.#keepsTypes(column);
+      const isString = overrides?.includes(`${name}=string`) === true;
+      const type = declared ?? own?.type ?? (isString ? "string" : this.#formatType(at));
       const mayBeJson =
-        this.#header.style === "APOC" &&
-        (isList || column.type === undefined) &&
-        !overrides?.includes(`${name}=string`);
+        this.#header.style === "APOC" && (isList || column.type === undefined) && !isString;
+      const convertsAll = declared !== undefined || isString;
       const stats = declared ? undefined : own?.stats;
       const isStored = this.#stored.typesOf(at) !== undefined;
       const isKey = this.#isInKey(name);
       const key = storedName(name);
-      return { at, name, key, type, isList, dimensions, mayBeJson, style, stats, isStored, isKey };
+      return {
+        at,
+        name,
+        key,
+        type,
+        isList,
+        dimensions,
+        mayBeJson,
+        style,
+        stats,
+        isStored,
+        isKey,
+        keepsTypes,
+        convertsAll,
+      };
     });
-    for (const column of this.properties) this.#defineStored(column);
+    for (const column of this.properties) {
+      this.#defineStored(column);
+      if (column.keepsTypes && !column.isStored) this.#noteQuoted(column);
+    }
   }
 
-  /** The format's own types apply unless a header or an option asks for another. */
-  async #surveyColumns(open: readonly OpenColumn[]): Promise<ReadonlyMap<number, SurveyedColumn>> {
-    const overrides = overridesOf(this.#run.options);
-    const given = new Map<number, SurveyedColumn>();
-    for (const { at, name, use, stored } of open) {
-      const reading = this.table.readingOf?.(at, use === "id");
-      const override = overrides.get(name);
-      const isOverridden =
-        override === "string" || (reading?.type === "string" && (override || use === "number"));
-      if (reading === undefined || isOverridden) continue;
-      given.set(at, reading);
-      if (reading.resembles === undefined || stored) continue;
-      const remedy =
-        reading.resembles === "numbers" ? asNumbers(name, ".") : "--header declares a type";
-      this.#note(name, `the ${reading.resembles} are in quotes, and stay strings; ${remedy}`);
-    }
-    const others = open.filter(({ at }) => !given.has(at));
-    return new Map([...given, ...(await surveyColumns(this.#run, this.table, others))]);
+  #keepsTypes(column: HeaderColumn): boolean {
+    return this.#json !== undefined && this.#undeclared.includes(column);
+  }
+
+  /** The type of a column that is not surveyed. */
+  #formatType(at: number): TextType {
+    const [only = "json", other] = this.#json?.summaries[at]?.types ?? (["string"] as const);
+    return other === undefined ? only : "json";
+  }
+
+  #noteQuoted({ at, name, type }: PropertyColumn): void {
+    const [look = "text", other] = this.#json?.summaries[at]?.strings ?? [];
+    if (type !== "string" || look === "text" || other !== undefined) return;
+    const remedy = look === "numbers" ? asNumbers(name, ".") : "--header declares a type";
+    this.#note(name, `the ${look} are in quotes, and stay strings; ${remedy}`);
   }
 
   #isInKey(name: string): boolean {
@@ -220,12 +231,12 @@ export class CsvGraphInput implements GraphInput {
 
   async #loadStoredTypes(): Promise<void> {
     const run = this.#run;
-    if (this.untyped.length === 0 || !(await hasEntities(run, this.kinds[0] ?? "node"))) return;
+    if (this.#stored.isEmpty || !(await hasEntities(run, this.kinds[0] ?? "node"))) return;
     const isUniform = this.kinds.length === 1 && this.roles.labels.length === 0 && !this.roles.type;
     run.beginPhase("checking", this.size);
     let count = 0;
-    for (const { fields } of this.table.rows()) {
-      if (this.#stored.addRow(this.#ownersOf(fields), fields) && isUniform) break;
+    for (const row of this.table.rows()) {
+      if (this.#stored.addRow(this.#ownersOf(row), row.fields) && isUniform) break;
       count += 1;
       if (count % TRANSFER_LIMITS.batchEntities === 0)
         await run.advance(TRANSFER_LIMITS.batchEntities);
@@ -265,14 +276,17 @@ export class CsvGraphInput implements GraphInput {
   }
 
   isDeclared(key: string): boolean {
-    return !this.properties.some((one) => one.key === key && this.#stored.isInferred(one.at));
+    return !this.#undeclared.some(({ name }) => storedName(name) === key);
   }
 
   plan(): ImportPlan {
     const { style } = this.#header;
-    const columns = this.properties.map(({ at, name, type, isList, style: { decimal } }) => {
-      const types: readonly string[] = this.#stored.typesOf(at) ?? [type];
-      const comma = types.includes("double") && decimal === "," ? " (decimal comma)" : "";
+    const columns = this.properties.map((column) => {
+      const { at, name, type, isList, keepsTypes } = column;
+      const own = keepsTypes ? [...(this.#json?.summaries[at]?.types ?? [])] : [];
+      const types: readonly string[] = this.#stored.typesOf(at) ?? (own.length > 0 ? own : [type]);
+      const hasComma = !keepsTypes && types.includes("double") && column.style.decimal === ",";
+      const comma = hasComma ? " (decimal comma)" : "";
       return { name, type: types.map(typeName).join(" or ") + (isList ? "[]" : "") + comma };
     });
     const dialect = this.table.dialect + (style === "plain" ? "" : `, as for ${style}`);
@@ -302,9 +316,10 @@ export class CsvGraphInput implements GraphInput {
   }
 
   #declaredType({ role, type, options }: HeaderColumn): TextType | undefined {
-    if (role === "ID")
-      return textTypeNamed(options["id-type"] ?? this.#run.options.idType ?? "string");
-    return type ?? (this.#header.isTyped ? "string" : undefined);
+    const usual = this.#json ? undefined : "string";
+    if (role !== "ID") return type ?? (this.#header.isTyped ? usual : undefined);
+    const idType = options["id-type"] ?? this.#run.options.idType;
+    return idType === undefined ? usual : textTypeNamed(idType);
   }
 
   #applyConventions(): void {
@@ -332,9 +347,17 @@ export class CsvGraphInput implements GraphInput {
       (sum, { key }) => sum + key.length + 8,
       OPERATION_CHARS,
     );
+    const reader = new PropertyReader(this.properties, {
+      style: this.#header.style,
+      arrayDelimiter: this.#arrayDelimiter,
+      note: (column, message) => this.#note(column, message),
+    });
+    const keys = this.properties.map(({ key }) => key);
+    const kept = this.properties.filter(({ keepsTypes }) => keepsTypes).map(({ key }) => key);
+    const keepTypes = kept.length === 0 ? undefined : keepUnchanged(kept);
     for (const row of this.table.rows()) {
-      const { file, line, fields } = row;
-      const owners = this.#ownersOf(fields);
+      const { file, line, fields, values } = row;
+      const owners = this.#ownersOf(row);
       if (owners.kind !== kind) continue;
       try {
         this.table.checkWidth(row);
@@ -342,17 +365,24 @@ export class CsvGraphInput implements GraphInput {
         for (const field of fields) chars += field?.length ?? 0;
         const put =
           kind === "node" ? this.#node(fields, owners) : this.#relationship(fields, owners);
-        const untyped: Field[] = [];
-        put.properties = this.#values(fields, owners, untyped);
-        const retype = untyped.length === 0 ? undefined : retypeFields(untyped);
-        yield { file, line, chars, put, retype };
+        if (values === undefined) {
+          const untyped: Field[] = [];
+          put.properties = reader.fromCsv(fields, this.#stored.of(owners), untyped);
+          const retype = untyped.length === 0 ? undefined : retypeFields(untyped);
+          yield { file, line, chars, put, retype, nulls: keys };
+        } else {
+          const nulls: string[] = [];
+          put.properties = reader.fromJson(values, this.#stored.of(owners), nulls);
+          const endpointKeys = kind === "node" ? undefined : this.#endpointKeys(values);
+          yield { file, line, chars, put, retype: keepTypes, nulls, endpointKeys };
+        }
       } catch (error) {
         yield toBadRow(file, line, error);
       }
     }
   }
 
-  #ownersOf(fields: Fields): Owners {
+  #ownersOf({ fields, values }: CsvRow): Owners {
     const { start, end, type: typeColumn, direction, labels: columns } = this.roles;
     const isRelationship =
       this.kinds.length > 1
@@ -366,7 +396,10 @@ export class CsvGraphInput implements GraphInput {
     }
     const separator = this.#header.style === "APOC" ? ":" : this.#arrayDelimiter;
     const own = columns
-      .flatMap(({ at }) => (fields[at] ? this.table.itemsOf(at, fields[at], separator) : []))
+      .flatMap(({ at }) => {
+        const value = values?.[at];
+        return Array.isArray(value) ? value.map(textOf) : (fields[at]?.split(separator) ?? []);
+      })
       .map((one) => one.trim());
     const names = own.length === 0 ? this.labels : [...this.labels, ...own.filter(Boolean)];
     return { kind: "node", names };
@@ -382,7 +415,7 @@ export class CsvGraphInput implements GraphInput {
   #relationship(fields: Fields, { names: [type] }: Owners): Put {
     const { id: idColumn, start, end } = this.roles;
     const { from, to } = this.endpoints as NonNullable<typeof this.endpoints>;
-    const id = idColumn && fields[idColumn.at]?.trim();
+    const id = idColumn && this.table.idOf(fields[idColumn.at]);
     if (type === undefined) throw new RecordError("the relationship has no type");
     return {
       op: "put_edge",
@@ -394,10 +427,23 @@ export class CsvGraphInput implements GraphInput {
     };
   }
 
-  /** A null marker must not become a node. Among other words, `NA` may be a code. */
+  /** The keys of the nodes that a JSON record may create. */
+  #endpointKeys(values: JsonValues): EntityRecord["endpointKeys"] {
+    if (!this.spec.createEndpoints) return undefined;
+    const keyOf = (side: "from" | "to", { at, type }: HeaderColumn) =>
+      this.endpoints?.[side].hasIntegerIds
+        ? undefined
+        : type === undefined
+          ? storedValue(values[at] ?? null)
+          : convertValue(values[at] ?? null, type, {});
+    const { start, end } = this.roles;
+    return { from: keyOf("from", start as HeaderColumn), to: keyOf("to", end as HeaderColumn) };
+  }
+
+  /** A null marker of CSV must not become a node. Among other words, `NA` may be a code. */
   #endpointId(fields: Fields, column: HeaderColumn, group: IdGroup): string {
     const { at } = column;
-    const text = (this.spec.createEndpoints && fields[at]?.trim()) || "";
+    const text = (this.spec.createEndpoints && !this.#json && fields[at]?.trim()) || "";
     if (text === "\\N" || (text !== "" && NULL_MARKER.test(text) && this.#holdsIntegers(at, group)))
       throw new RecordError(
         `the id in column ${shown(this.table.names[at] ?? "")} is missing: ${text} is read as null`,
@@ -429,63 +475,12 @@ export class CsvGraphInput implements GraphInput {
     group: string | undefined,
     isInteger: boolean,
   ): string {
-    const value = fields[at]?.trim();
+    const value = this.table.idOf(fields[at]);
     if (value) return prefixOf(group) + (isInteger ? withoutPadding(value) : value);
     throw new RecordError(`the id in column ${shown(this.table.names[at] ?? "")} is missing`);
   }
 
-  /** @param untyped - receives the fields that have stored types */
-  #values(fields: Fields, owners: Owners, untyped: Field[]): Record<string, JsonValue> {
-    const stored = this.#stored.of(owners);
-    const values: Record<string, JsonValue> = {};
-    for (const column of this.properties) {
-      const text = fields[column.at] ?? null;
-      // APOC writes a missing property as an empty string.
-      if (text === null || (text === "" && this.#header.style === "APOC")) continue;
-      try {
-        const field = stored?.get(column.at)?.read(text);
-        if (field !== undefined) untyped.push(field);
-        // Until its entity is known, a doubtful key must match as text.
-        let value = field?.value;
-        if (value === undefined) value = field && column.isKey ? text : this.#parse(text, column);
-        if (value === null) continue;
-        if (Object.hasOwn(values, column.key)) throw new RecordError("two columns have a value");
-        setOwn(values, column.key, value);
-      } catch (error) {
-        if (!(error instanceof RecordError)) throw error;
-        throw new RecordError(`column ${shown(column.name)}: ${error.message}`);
-      }
-    }
-    return values;
-  }
-
   #note(column: string, message: string): void {
     this.#run.warn(`${this.table.path}: in column ${shown(column)}, ${message}`);
-  }
-
-  #parse(
-    text: string,
-    { at, name, type, isList, dimensions, mayBeJson, style }: PropertyColumn,
-  ): JsonValue {
-    const json = mayBeJson ? parseApocCell(text) : undefined;
-    if (json !== undefined) {
-      if (!isList) this.#note(name, "values in JSON's notation are read as lists and points");
-      return json;
-    }
-    if (type === "boolean" && this.#header.style === "neo4j-admin" && /^(t|y|yes|1)$/i.test(text))
-      this.#note(name, `${shown(text)} is read as true, although neo4j-admin reads it as false`);
-    if (!isList) return parseText(text, type, style);
-    if (text === "") return null;
-    if (/^\s*\[.*\]\s*$/s.test(text) && !this.table.isStructured?.(at))
-      this.#note(
-        name,
-        `the values look like lists in brackets, but the brackets are kept; write a${this.#arrayDelimiter}b, or JSON under the type json`,
-      );
-    const texts = this.table.itemsOf(at, text, this.#arrayDelimiter);
-    const items = texts.map((item) => parseText(item, type, style));
-    if (items.length !== (dimensions ?? items.length))
-      throw new RecordError(`the vector has ${items.length} of ${dimensions} dimensions`);
-    if (!items.includes(null)) return items;
-    throw new RecordError(`the list ${shown(text)} has an empty element`);
   }
 }

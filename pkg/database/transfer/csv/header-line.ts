@@ -40,6 +40,9 @@ export function matchHeader(names: readonly string[], fields: Fields): HeaderMat
   if (hasWidth && !order.includes(-1) && new Set(order).size === order.length)
     return isInPlace ? { kind: "same" } : { kind: "reordered", order };
   const shared = order.filter((found) => own[found]).length;
+  // The header that pandas and R write has no name for their index.
+  if (hasWidth && texts[0] === "" && isInPlace && shared === names.length - 1)
+    return { kind: "renamed" };
   // Names of one letter occur in data too often to be evidence.
   const startsAlike = order[0] === 0 && (own[0] as string).length > 1;
   const hasNumber = texts.some((text) => /^-?[\d.,]+$/.test(text) && !/^(19|20)\d\d$/.test(text));

@@ -224,7 +224,7 @@ function firstValues(table: Table, at: number): readonly string[] {
   const values = new Set<string>();
   let rows = 0;
   for (const { fields } of table.rows()) {
-    values.add(fields[at]?.trim() ?? "");
+    values.add(table.idOf(fields[at]));
     rows += 1;
     if (values.size === SAMPLE_VALUES || rows === 100 * SAMPLE_VALUES) break;
   }
@@ -234,6 +234,6 @@ function firstValues(table: Table, at: number): readonly string[] {
 function containsAll(table: Table, at: number, values: readonly string[]): boolean {
   const missing = new Set(values);
   for (const { fields } of table.rows())
-    if (missing.delete(fields[at]?.trim() ?? "") && missing.size === 0) return true;
+    if (missing.delete(table.idOf(fields[at])) && missing.size === 0) return true;
   return false;
 }

@@ -12,10 +12,11 @@ import { ambiguousNumbers, checkOverrides, lostZero, overridesOf } from "./colum
 import { CsvTable } from "./csv-table.js";
 import { EndpointInput } from "./endpoint-input.js";
 import type { HeaderColumn } from "./graph-header.js";
-import { CsvGraphInput, type IdGroup, type PropertyColumn } from "./graph-input.js";
+import { CsvGraphInput, type IdGroup } from "./graph-input.js";
 import { looseName } from "./header-line.js";
 import { IdGroups } from "./id-groups.js";
 import { holdsJson, JsonTable } from "./json-table.js";
+import type { PropertyColumn } from "./property-reader.js";
 import { unevenZeroIn } from "./spellings.js";
 
 /** @param specs - each with its kind; undefined if the header decides */
@@ -54,7 +55,8 @@ function unifyTypes(run: ImportRun, inputs: readonly CsvGraphInput[]): void {
     for (const owner of labels.length > 0 ? labels : [spec.type ?? `the ${kinds[0]}s`])
       for (const column of properties) {
         const name = `${shown(column.name)} of ${owner}`;
-        if (!column.isList && !column.isStored && column.stats?.hasValues !== false)
+        const isMixed = column.keepsTypes && column.type === "json";
+        if (!column.isList && !column.isStored && !isMixed && column.stats?.hasValues !== false)
           pools.set(name, [...(pools.get(name) ?? []), column]);
       }
   // A file with two labels is in two pools, so one change can require another.
@@ -140,7 +142,7 @@ function haveUniqueIds(inputs: readonly CsvGraphInput[]): boolean {
       roles: { key, type },
     } of inputs)
       for (const { fields } of table.rows()) {
-        const id = key && fields[key.at]?.trim();
+        const id = key && table.idOf(fields[key.at]);
         if (table.fits(fields) && !(id && seen.add(0, `${type && fields[type.at]} ${id}`)))
           return false;
       }

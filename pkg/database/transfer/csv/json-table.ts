@@ -1,28 +1,36 @@
 import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { toStored } from "../../../storage/values/stored.js";
 import { incompleteError, inputError, RecordError, shown } from "../errors.js";
 import { extensionOf } from "../file-format.js";
-import { fromApoc, isMap } from "../import/apoc-values.js";
+import { isMap } from "../import/apoc-values.js";
 import type { ImportRun } from "../import/import-run.js";
 import { fieldNames, firstRecord, parseRecord, splitRecords } from "../import/json-records.js";
 import type { InputFile } from "../input-file.js";
 import { FORMAT_NAME } from "../jsonl.js";
 import { TRANSFER_LIMITS } from "../limits.js";
 import type { CsvFiles } from "../options.js";
-import { CODE, ColumnStats, DATE } from "./column-stats.js";
-import { type Fields, headerNames, withoutType } from "./header-line.js";
+import type { TextType } from "../typed-text.js";
+import { CODE, DATE } from "./column-stats.js";
+import { withoutSuffix } from "./graph-header.js";
+import { type Fields, headerNames, looseName, withoutType } from "./header-line.js";
+import { spellingOf, taggedNumber, textOf } from "./json-values.js";
 import { readRecords } from "./layout.js";
-import { isCanonicalInteger, isNumber } from "./numbers.js";
-import type { CsvRow, SurveyedColumn, Table } from "./table.js";
+import { isNumber } from "./numbers.js";
+import type { CsvRow, Table } from "./table.js";
 
 /** Every row is as wide as all fields of the file. */
 const FIELDS_MAX = 4_096;
 
-/** `whole` is a float without a fraction, and `wide` an integer that no float holds. */
-type NumberKind = "long" | "wide" | "whole" | "double";
-/** `numbers` and `dates` are strings that look like them. */
-type Kind = NumberKind | "string" | "numbers" | "dates" | "boolean" | "json" | "other";
+/** The names by which the graph formats give a role to a field. Any other name is only a name. */
+const ROLE =
+  /^(:(ID|START_ID|END_ID|LABEL|TYPE)(\(.*\))?|~(id|label|from|to)|_(id|labels|start|end|type))$/;
+
+/** What the values of one field are. */
+export interface FieldSummary {
+  /** `json` stands for lists, maps and tagged values. */
+  readonly types: Set<TextType>;
+  /** What its strings look like. */
+  readonly strings: Set<"numbers" | "dates" | "text">;
+}
 
 interface ParsedRecord {
   readonly file: string;
@@ -47,12 +55,14 @@ export class JsonTable implements Table {
   readonly path: string;
   readonly size: number;
   readonly delimiter = ",";
+  /** By the position of the column. */
+  readonly summaries: FieldSummary[] = [];
   skipped = 0;
   readonly #run: ImportRun;
   readonly #files: readonly InputFile[];
   readonly #positions = new Map<string, number>();
-  /** The kinds of the values in each column. */
-  readonly #kinds: Set<Kind>[] = [];
+  /** The columns of `--header`, by the position of their field. */
+  #header: readonly (string | undefined)[] = [];
   #hasRows = false;
 
   private constructor(run: ImportRun, { file }: CsvFiles) {
@@ -67,9 +77,10 @@ export class JsonTable implements Table {
     const table = new JsonTable(run, spec);
     for (const file of table.#files) checkLayout(run, file);
     await table.#findColumns();
-    const fields = [...table.#positions.keys()].map((name) => name.trim());
+    const fields = [...table.#positions.keys()];
     if (!table.#hasRows) return undefined;
-    table.names = spec.header === undefined ? fields : withHeader(table.path, fields, spec.header);
+    if (spec.header !== undefined) table.#header = assignHeader(table.path, fields, spec.header);
+    table.names = fields.map((field, at) => table.#header[at] ?? field);
     if (table.names.includes(""))
       throw inputError(table.path, "a field has no name", "name it with --header");
     return table;
@@ -102,11 +113,15 @@ export class JsonTable implements Table {
         const message = `its records have more than ${FIELDS_MAX} different fields`;
         throw inputError(file, message, "move the fields that vary into a nested object");
       }
-      this.#positions.set(name, this.#kinds.push(new Set()) - 1);
+      this.#positions.set(name, this.summaries.push({ types: new Set(), strings: new Set() }) - 1);
     }
     if (this.#isNull(value)) return;
     this.#hasRows = true;
-    this.#kinds[this.#positions.get(name) as number]?.add(kindOf(value));
+    const { types, strings } = this.summaries[this.#positions.get(name) as number] as FieldSummary;
+    types.add(typeOf(value));
+    if (typeof value !== "string" || strings.has("text")) return;
+    if (isNumber(value, ".") && !CODE.test(value)) strings.add("numbers");
+    else strings.add(DATE.test(value) ? "dates" : "text");
   }
 
   #isNull(value: JsonValue): boolean {
@@ -118,61 +133,34 @@ export class JsonTable implements Table {
     return `JSON records, ${this.#files[0]?.encoding}`;
   }
 
-  isStructured(at: number): boolean {
-    return this.#kinds[at]?.has("json") === true;
+  idOf(field: string | null | undefined): string {
+    return field ?? "";
   }
 
-  /** @returns undefined for a column of several types, which is inferred from its text as in CSV */
-  readingOf(at: number, isId = false): SurveyedColumn | undefined {
-    const kinds = [...(this.#kinds[at] ?? [])];
-    const stats = new ColumnStats(false);
-    const has = (...some: Kind[]) => kinds.length > 0 && kinds.every((one) => some.includes(one));
-    const resembles = (["numbers", "dates"] as const).find((kind) => has(kind));
-    stats.hasValues = true;
-    stats.hasLongIntegers = kinds.includes("wide");
-    stats.isBoolean = has("boolean");
-    if (has("string", "numbers", "dates")) {
-      Object.assign(stats.isValid, { ".": false, ",": false });
-      return { type: "string", decimal: undefined, stats, resembles };
-    }
-    if (stats.isBoolean) return { type: "boolean", decimal: undefined, stats };
-    // pandas turns an integer column with a null into floats.
-    if (has("long", "wide") || (isId && has("long", "whole")))
-      return { type: "long", decimal: ".", stats };
-    return has("long", "whole", "double") ? { type: "double", decimal: ".", stats } : undefined;
+  mayDeclare(at: number): boolean {
+    return this.#header[at] !== undefined || ROLE.test(this.names[at] as string);
   }
 
   *rows(): Generator<CsvRow> {
     let skipped = 0;
     for (const { file, line, record } of this.#records()) {
-      const fields = record instanceof RecordError ? record : this.#fieldsOf(record);
-      if (fields instanceof RecordError) yield { file, line, fields: [], problem: fields };
-      else if (fields.some((field) => field !== null)) yield { file, line, fields };
+      if (record instanceof RecordError) {
+        yield { file, line, fields: [], problem: record };
+        continue;
+      }
+      const fields = new Array<string | null>(this.names.length).fill(null);
+      const values = new Array<JsonValue | undefined>(this.names.length);
+      for (const name of Object.keys(record)) {
+        const at = this.#positions.get(name) as number;
+        const value = record[name] ?? null;
+        const isNull = this.#isNull(value);
+        values[at] = isNull ? null : value;
+        if (!isNull) fields[at] = textOf(value);
+      }
+      if (fields.some((field) => field !== null)) yield { file, line, fields, values };
       else skipped += 1;
     }
     this.skipped = skipped;
-  }
-
-  #fieldsOf(record: JsonObject): Fields | RecordError {
-    const fields = new Array<string | null>(this.names.length).fill(null);
-    for (const name of Object.keys(record)) {
-      const at = this.#positions.get(name) as number;
-      const value = record[name] ?? null;
-      if (this.#isNull(value)) continue;
-      try {
-        if (this.isStructured(at)) fields[at] = JSON.stringify(toStored(fromApoc(value)));
-        else fields[at] = this.#kinds[at]?.has("string") ? spellingOf(value) : textOf(value);
-      } catch (error) {
-        if (!(error instanceof ValueError || error instanceof SyntaxError)) throw error;
-        return new RecordError(`field ${shown(name)}: ${error.message}`);
-      }
-    }
-    return fields;
-  }
-
-  itemsOf(at: number, text: string, separator: string): readonly string[] {
-    const value: JsonValue = this.isStructured(at) ? JSON.parse(text) : text;
-    return Array.isArray(value) ? value.map(textOf) : textOf(value).split(separator);
   }
 
   fits(fields: Fields): boolean {
@@ -214,50 +202,41 @@ function checkLayout(run: ImportRun, file: InputFile): void {
     );
 }
 
-/** The digits of a number that `withTypedNumbers` has tagged. */
-function taggedNumber(value: JsonValue): {
-  readonly $int?: JsonValue;
-  readonly $float?: JsonValue;
-} {
-  return isMap(value) && Object.keys(value).length === 1 ? value : {};
-}
-
-function kindOf(value: JsonValue): Kind {
-  if (typeof value === "string") {
-    if (isNumber(value, ".") && !CODE.test(value)) return "numbers";
-    return DATE.test(value) ? "dates" : "string";
-  }
+function typeOf(value: JsonValue): TextType {
+  if (typeof value === "string") return "string";
   if (typeof value === "boolean") return "boolean";
   if (typeof value === "number") return Number.isSafeInteger(value) ? "long" : "double";
-  const { $int, $float } = taggedNumber(value);
-  if ($int !== undefined) return isCanonicalInteger(String($int)) ? "wide" : "other";
-  if ($float === undefined) return "json";
-  return Number.isSafeInteger(Number($float)) ? "whole" : "double";
+  const [tag] = taggedNumber(value) ?? [];
+  return tag === undefined ? "json" : tag === "$int" ? "long" : "double";
 }
 
-function textOf(value: JsonValue): string {
-  if (typeof value !== "object" || value === null) return String(value ?? "");
-  const { $int, $float } = taggedNumber(value);
-  if ($float === undefined) return $int === undefined ? JSON.stringify(value) : String($int);
-  return Object.is(Number($float), -0) ? "-0" : String(Number($float));
-}
+/** The ways in which a column of the header may name a field, from the most exact one. */
+const MATCHES: readonly ((column: string, field: string) => boolean)[] = [
+  (column, field) => column === field,
+  (column, field) => withoutSuffix(column) === field,
+  (column, field) => (looseName(withoutSuffix(column)) || withoutType(column)) === looseName(field),
+];
 
-/** Unlike `textOf`, keeps the fraction of `1.0`. */
-const spellingOf = (value: JsonValue): string => textOf(taggedNumber(value).$float ?? value);
-
-/** A column of the header applies to the field of its name. The others rename the remaining fields in order. */
-function withHeader(path: string, fields: readonly string[], header: string): readonly string[] {
+/**
+ * A column of the header applies to the field of its name. The others rename the remaining fields in order.
+ * @returns the column of each field that has one
+ */
+function assignHeader(
+  path: string,
+  fields: readonly string[],
+  header: string,
+): readonly (string | undefined)[] {
   const [option] = readRecords([header], { delimiter: ",", quote: '"' });
-  const columns = headerNames(option?.fields ?? []);
-  const named = fields.map(
-    (field) =>
-      columns.find((one) => one === field) ??
-      columns.find((one) => !fields.includes(one) && withoutType(one) === withoutType(field)),
-  );
-  const others = columns.filter((one) => !named.includes(one));
-  if (others.length === 0) return named.map((name, at) => name ?? (fields[at] as string));
+  const others = headerNames(option?.fields ?? []);
+  const named = fields.map((): string | undefined => undefined);
+  for (const matches of MATCHES)
+    for (const [at, field] of fields.entries()) {
+      const found = named[at] === undefined ? others.findIndex((one) => matches(one, field)) : -1;
+      if (found >= 0) [named[at]] = others.splice(found, 1);
+    }
+  if (others.length === 0) return named;
   if (others.length === named.filter((name) => name === undefined).length)
-    return named.map((name) => name ?? (others.shift() as string));
+    return named.map((name) => name ?? others.shift());
   throw inputError(
     path,
     `it has no field ${shown(others[0] as string)}, only ${fields.join(", ")}`,

@@ -30,17 +30,23 @@ export class StoredColumns {
   readonly #run: ImportRun;
   readonly #untyped: readonly HeaderColumn[];
   readonly #overrides: ReadonlyMap<string, string>;
+  readonly #decides: (examples: readonly JsonValue[]) => boolean;
   readonly #groups = new Map<string, RowGroup>();
 
-  constructor(run: ImportRun, untyped: readonly HeaderColumn[]) {
+  /** @param decides - whether a property with these stored values decides the type of its column */
+  constructor(
+    run: ImportRun,
+    untyped: readonly HeaderColumn[],
+    decides: (examples: readonly JsonValue[]) => boolean = () => true,
+  ) {
     this.#run = run;
+    this.#decides = decides;
     this.#overrides = overridesOf(run.options);
     this.#untyped = untyped.filter(({ name }) => this.#overrides.get(name) !== "string");
   }
 
-  /** Whether neither the header nor an option gives the column a type. */
-  isInferred(at: number): boolean {
-    return this.#untyped.some((one) => one.at === at && !this.#overrides.has(one.name));
+  get isEmpty(): boolean {
+    return this.#untyped.length === 0;
   }
 
   /** @returns whether further rows with these owners can add nothing */
@@ -73,7 +79,7 @@ export class StoredColumns {
           // `--column NAME=decimal-point` asks for numbers.
           const applies = (one: JsonValue) => !this.#overrides.has(name) || isNumeric(typeOf(one));
           const examples = found.get(name)?.filter(applies) ?? [];
-          if (examples.length > 0) sources.set(at, { owner, examples });
+          if (examples.length > 0 && this.#decides(examples)) sources.set(at, { owner, examples });
         }
       }
   }

@@ -1,12 +1,18 @@
+import type { JsonValue } from "../../../base/index.js";
 import type { RecordError } from "../errors.js";
 import type { ColumnStats } from "./column-stats.js";
 import type { Fields } from "./header-line.js";
 import type { Decimal } from "./numbers.js";
 
+/** By the position of the column. Undefined for an absent field. */
+export type JsonValues = readonly (JsonValue | undefined)[];
+
 export interface CsvRow {
   readonly file: string;
   readonly line: number;
   readonly fields: Fields;
+  /** The values of a JSON record, of which `fields` has the text. */
+  readonly values?: JsonValues;
   /** Why a JSON record has no fields. */
   readonly problem?: RecordError;
 }
@@ -18,11 +24,9 @@ export interface Reading {
 
 export interface SurveyedColumn extends Reading {
   readonly stats: ColumnStats;
-  /** What all the strings of a JSON field look like. */
-  readonly resembles?: "numbers" | "dates" | undefined;
 }
 
-/** Rows of text under one header, from CSV or from JSON records. */
+/** Rows under one header, from CSV or from JSON records. */
 export interface Table {
   readonly names: readonly string[];
   readonly path: string;
@@ -35,12 +39,10 @@ export interface Table {
   fits(fields: Fields): boolean;
   /** @throws RecordError if the row does not match the header */
   checkWidth(row: CsvRow): void;
-  /** The elements of a field that holds a list. */
-  itemsOf(at: number, text: string, separator: string): readonly string[];
-  /** The type that the format itself gives to a column, if any. */
-  readingOf?(at: number, isId?: boolean): SurveyedColumn | undefined;
-  /** Whether the column has lists or maps. Its fields are then JSON in the stored form. */
-  isStructured?(at: number): boolean;
+  /** The id in a field; empty if there is none. */
+  idOf(field: string | null | undefined): string;
+  /** Whether the name of a column may declare a type or a role, as `born:date` does. */
+  mayDeclare(at: number): boolean;
 }
 
 const SAMPLE_ROWS = 500;

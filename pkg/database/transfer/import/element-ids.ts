@@ -18,8 +18,10 @@ export const originalId = (id: string): string => id.replace(/(~[\w-]{10})+$/, "
 /** Whether a stored value can have been read from this text of an id column. */
 export function isReadFrom(value: JsonValue, text: string): boolean {
   if (value === null) return false;
+  // The id of a JSON record keeps its whitespace, and that of a CSV row does not.
+  if (typeof value === "string") return value === text || value.trim() === text;
   const own = valueText(value).trim();
-  if (own === text || typeof value === "string") return own === text;
+  if (own === text) return true;
   if (isCanonicalInteger(own) && isCanonicalInteger(text)) return false;
   if (!Number.isNaN(Number(own))) return Number(own) === Number(text.replace(",", "."));
   // Another notation, such as 01.02.2026, cannot be compared without the options of that import.

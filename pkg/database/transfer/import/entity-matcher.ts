@@ -55,9 +55,9 @@ export class EntityMatcher {
   }
 
   withKey(
-    { file, line, chars, put, retype }: EntityRecord,
+    { file, line, chars, put, retype, nulls }: EntityRecord,
     position: number,
-    { idColumn, isLossless, columns }: GraphInput,
+    { idColumn, isLossless }: GraphInput,
   ): KeyedRecord {
     let key = this.declared.find((one) => covers(one, put));
     if (key !== undefined) this.#used.add(key);
@@ -69,7 +69,7 @@ export class EntityMatcher {
       };
     const byKey = key && (key.isDeclared ? "update" : "extend");
     const policy = this.#run.options.existing ?? (isLossless ? "keep" : (byKey ?? "fail"));
-    return { file, line, chars, put, retype, position, inputId: put.id, key, policy, columns };
+    return { file, line, chars, put, retype, position, inputId: put.id, key, policy, nulls };
   }
 
   /** @throws TransferError `USAGE` if a declared key has applied to no record and no endpoint */

@@ -62,8 +62,6 @@ export interface KeyedRecord extends EntityRecord {
   readonly key: EntityKey | undefined;
   /** `extend` updates if that changes no stored value, and otherwise fails. */
   readonly policy: NonNullable<ImportOptions["existing"]> | "extend";
-  /** As in `GraphInput`. */
-  readonly columns: readonly string[] | undefined;
 }
 
 export interface Decision {
@@ -108,13 +106,13 @@ export function decide(record: KeyedRecord, stored: Put | undefined): Decision {
 }
 
 /** Patches the entity, so that concurrent writes to its other properties survive. */
-function update({ put, key, policy, columns = [] }: KeyedRecord, stored: Put): Decision {
+function update({ put, key, policy, nulls = [] }: KeyedRecord, stored: Put): Decision {
   const before = valuesOf(stored);
   const given = valuesOf(put);
   const hasKey = key !== undefined && hasSameKey(key, stored, put);
   // The stored key keeps its type.
   const fixed = hasKey ? key.properties.map(storedName) : [];
-  const changes = [...new Set([...columns, ...given.keys()])]
+  const changes = [...new Set([...nulls, ...given.keys()])]
     .map((name) => [name, given.get(name) ?? null] as const)
     .filter(
       ([name, value]) =>

@@ -1,4 +1,4 @@
-import type { JsonObject } from "../../../base/index.js";
+import type { JsonObject, JsonValue } from "../../../base/index.js";
 import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.js";
 import { RecordError } from "../errors.js";
 import { TRANSFER_LIMITS } from "../limits.js";
@@ -22,6 +22,10 @@ export interface EntityRecord {
   /** An estimate of its size in a request. */
   readonly chars: number;
   readonly put: Put;
+  /** The stored names of the properties that an update removes, unless `put` has a value for them. */
+  readonly nulls?: readonly string[] | undefined;
+  /** The keys of the endpoints, if the format gives them a type. */
+  readonly endpointKeys?: Readonly<Record<"from" | "to", JsonValue | undefined>> | undefined;
   /**
    * Gives the properties without a declared type the types of the stored entity's values.
    * @param stored - empty for a new entity
@@ -82,9 +86,9 @@ export interface GraphInput {
   readonly labels?: readonly string[];
   /** The id group and the column from which the element ids of its nodes are made. */
   readonly idSource?: NodeGroup | undefined;
-  /** The stored names of the properties that an update removes if a record has no value for them. */
-  readonly columns?: readonly string[];
-  /** Whether the user chose a property's type. An input with this method reads all others as their stored types. */
+  /** Whether it reads the properties without a declared type as their stored types. */
+  readonly readsStoredTypes?: boolean;
+  /** Whether the user chose a property's type. */
   isDeclared?(key: string): boolean;
   readonly endpoints?: { readonly from: NodeGroup; readonly to: NodeGroup } | undefined;
   /** Set if the nodes are the endpoints of other records, rather than records themselves. */

@@ -26,8 +26,8 @@ export class TypeChanges {
 
   /** Whether the input may have lost types, and does not look up the stored ones itself. */
   get needsStored(): boolean {
-    const { isLossless, impliedGroup, isDeclared } = this.#input;
-    return !isLossless && !impliedGroup && !isDeclared;
+    const { isLossless, impliedGroup, readsStoredTypes } = this.#input;
+    return !isLossless && !impliedGroup && !readsStoredTypes;
   }
 
   /** Call with each record as it will be written. */
@@ -65,7 +65,7 @@ export class TypeChanges {
     const owner = put.op === "put_edge" ? put.type : put.labels?.[0];
     if (owner === undefined || this.#newCount === PROPERTIES_MAX) return;
     const keys = this.#newStrings.get(owner) ?? new Set();
-    if (keys.has(key)) return;
+    if (keys.has(key) || this.#input.isDeclared?.(key)) return;
     this.#newStrings.set(owner, keys.add(key));
     this.#newCount += 1;
   }
@@ -73,7 +73,8 @@ export class TypeChanges {
   #report(key: string, change: string): void {
     if (this.#reported.has(key) || this.#reported.size === PROPERTIES_MAX) return;
     this.#reported.add(key);
-    this.#run.warn(`${this.#file}: property ${shown(key)} ${change}; ${REMEDY}`);
+    const remedy = this.needsStored && this.#input.isDeclared ? "--header declares a type" : REMEDY;
+    this.#run.warn(`${this.#file}: property ${shown(key)} ${change}; ${remedy}`);
   }
 }
 

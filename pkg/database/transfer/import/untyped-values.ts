@@ -37,6 +37,9 @@ export function describeType(value: JsonValue): string {
 
 export const isNumeric = (type: string): boolean => type === "long" || type === "double";
 
+export const isTemporal = (value: JsonValue): boolean =>
+  TEMPORAL_KINDS.some((kind) => kind === typeOf(value));
+
 /** The text of a value in the export of a query's result. */
 export function exportedText(value: JsonValue): string {
   const cell = resultCell(value) ?? "";
@@ -97,7 +100,7 @@ export function restoreTypes(
     return restoreProperties(value, stored, (_, zoned) => onAssumedUtc?.(zoned));
   const isLost =
     typeof value === "string"
-      ? type === "bytes" || TEMPORAL_KINDS.some((kind) => kind === type)
+      ? type === "bytes" || isTemporal(stored)
       : type === "double" && Number.isSafeInteger(value);
   return (isLost && readLike(String(value), stored, { onAssumedUtc })) || value;
 }
