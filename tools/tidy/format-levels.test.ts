@@ -10,6 +10,8 @@ const CURRENT =
 
 const MAY_COMPARE: readonly RegExp[] = [
   /\/migrations\//,
+  // `keptFloats` is above the floor.
+  /^pkg\/database\/service\/kept-types-mark\.ts$/,
   // Replay: a log holds commands that the rules of their level applied or refused.
   /^pkg\/storage\/(apply|crdt|graph|index|tables|users)\//,
   /^pkg\/storage\/(limits|sqlite\/schema|sqlite\/graph\/index-entries)\.ts$/,

@@ -149,6 +149,7 @@ export class Graph extends BaseNode<GraphWrites> {
     return this.#service.write(operations.map(convert.toStoredOperation), {
       ...checked,
       isOrdered: true,
+      keepsFloats: true,
     });
   }
 

@@ -36,6 +36,7 @@ export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly i
   client: INTERNAL,
   isOrdered: INTERNAL,
   isReadable: INTERNAL,
+  keepsFloats: INTERNAL,
   if: misplaced("in the operation, not in the options"),
 });
 

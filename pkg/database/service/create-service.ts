@@ -49,6 +49,7 @@ import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
+import { type KeptTypes, KeptTypesMark } from "./kept-types-mark.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { refusingArchived, toRequestId } from "./request-id.js";
 import type {
@@ -99,6 +100,7 @@ class NodeService extends NodeAdminService implements Service {
   readonly #deps: ServiceDeps;
   readonly #largeCommands: BudgetQueue;
   readonly #calls: CallQueue;
+  readonly #keptTypes = new KeptTypesMark();
   readonly #users: UserDirectory;
   #guard: Parameters<Service["guardWrites"]>[0] | undefined;
   readonly #feed: ChangeFeed;
@@ -300,10 +302,13 @@ class NodeService extends NodeAdminService implements Service {
     const requestId = toRequestId(options.requestId);
     // Fast path: one plain operation needs no asynchronous check.
     const isSingle = valid.length === 1 && !(this.#budgetsHistory && valid.some(detaches));
-    const isSimple =
-      this.#floor.isOpen && isSingle && !options.omitsResults && !mayHaveFloats(valid);
+    const knowsLevel = this.#floor.isOpen && !this.#keptTypes.needsLevel(options);
+    const isSimple = knowsLevel && isSingle && !options.omitsResults && !mayHaveFloats(valid);
     const prepared = isSimple
-      ? withId(encodeValidated(valid, this.#formOf(options), options.isReadable), requestId)
+      ? withId(
+          encodeValidated(valid, this.#formOf(options), this.#keptTypes.of(options)),
+          requestId,
+        )
       : this.#prepare(valid, requestId, options);
     const receipt = await (options.isOrdered && !options.signal?.aborted
       ? this.#calls.send(prepared, options, (command, hold) =>
@@ -323,11 +328,18 @@ class NodeService extends NodeAdminService implements Service {
   ): Promise<GraphCommand> {
     await this.#floor.pass(options);
     const { storage, timers } = this.#deps;
+    if (this.#keptTypes.needsLevel(options)) this.#keptTypes.observe(await storage.format?.());
     await checkChangeSize(valid, storage, timers);
     const isSeveral = valid.length > 1;
     const storedBytes =
       this.memory && isSeveral ? await checkChangeMemory(valid, storage, timers, this.memory) : 0;
-    const command = encode(valid, this.#formOf(options), requestId, options);
+    const command = encode(
+      valid,
+      this.#formOf(options),
+      this.#keptTypes.of(options),
+      requestId,
+      options,
+    );
     const changes =
       this.#budgetsHistory && (isSeveral || valid.some(detaches))
         ? await countChanges(valid, storage, timers)
@@ -528,6 +540,7 @@ function hasConflicts(storage: ServiceStorage): storage is ServiceStorage & Conf
 function encode(
   valid: readonly Operation[],
   form: Form,
+  kept: KeptTypes | undefined,
   requestId: Command["requestId"],
   options: WriteOptions,
 ): GraphCommand {
@@ -535,10 +548,9 @@ function encode(
   const batch = options.omitsResults && toBatch();
   if (batch) return batch;
   try {
-    const { isReadable } = options;
     const list =
-      (mayHaveFloats(valid) && encodePackedOperations(valid, form, isReadable)) ||
-      encodeValidated(valid, form, isReadable);
+      (mayHaveFloats(valid) && encodePackedOperations(valid, form, kept)) ||
+      encodeValidated(valid, form, kept);
     return withId(list, requestId);
   } catch (error) {
     // A query's first write to an empty store arrives as a list, which may not fit in a command.

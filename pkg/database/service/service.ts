@@ -47,6 +47,8 @@ export interface WriteOptions {
   readonly isOrdered?: boolean | undefined;
   /** @internal The values come from JSON without types, so unchanged ones keep their stored type. */
   readonly isReadable?: boolean | undefined;
+  /** @internal The values come from JavaScript, where 1.0 is 1, so unchanged floats keep their type. */
+  readonly keepsFloats?: boolean | undefined;
 }
 
 export interface RowWriteOptions

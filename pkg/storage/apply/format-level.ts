@@ -81,6 +81,8 @@ export const FEATURE_LEVELS = {
   nullResolutions: 14,
   /** Regions list a conflict if two of them change an entity under preconditions. */
   preconditionClaims: 14,
+  /** In a command marked `keepsFloats`, an integer that equals the stored float keeps that type. */
+  keptFloats: 15,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

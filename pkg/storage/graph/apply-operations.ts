@@ -392,11 +392,11 @@ function checkExpected(
 function written(
   { properties }: { readonly properties?: Properties | undefined },
   before: { readonly properties: string } | undefined,
-  keepsTypes: boolean | undefined,
+  keepsTypes: DecodedCommand["keepsTypes"],
 ): Properties | undefined {
   if (!keepsTypes || properties === undefined || !before?.properties.includes('"$'))
     return properties;
-  return withTypesOf(JSON.parse(before.properties), properties);
+  return withTypesOf(JSON.parse(before.properties), properties, keepsTypes);
 }
 
 function propertiesText(properties: Properties | undefined, id: string): string {

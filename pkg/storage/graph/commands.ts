@@ -15,9 +15,10 @@ import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
 import { joinPacked, splitPacked } from "../apply/packed-command.js";
 import {
   isQueryCommand,
-  isReadableCommand,
+  KEPT_TYPES_SUFFIXES,
+  type KeptTypes,
+  keptTypesOf,
   NON_REPEATABLE_SUFFIX,
-  READABLE_SUFFIX,
 } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { checkJsonValues } from "../json-values.js";
@@ -42,8 +43,8 @@ export interface DecodedCommand {
   readonly expect?: "absent" | "present" | undefined;
   /** The command's result is an empty list, instead of one item per operation. */
   readonly omitsResults?: boolean | undefined;
-  /** @internal A value that equals the readable form of the stored one keeps its type. */
-  readonly keepsTypes?: boolean | undefined;
+  /** @internal The stored types that values keep if they are written back unchanged. */
+  readonly keepsTypes?: KeptTypes | undefined;
   /** @internal The operations are a query's write set. Every such command of a region is marked. */
   readonly isQuery?: boolean | undefined;
   readonly refusal?: Refusal | undefined;
@@ -72,13 +73,13 @@ export type Form = keyof typeof FORMS;
 export function encodeValidated(
   operations: readonly Operation[],
   form: Form,
-  isReadable = false,
+  kept?: KeptTypes,
 ): EncodedCommand {
-  return encoded(marked(FORMS[form](operations), isReadable));
+  return encoded(marked(FORMS[form](operations), kept));
 }
 
-const marked = (text: string, isReadable: boolean): string =>
-  isReadable ? text.slice(0, -1) + READABLE_SUFFIX : text;
+const marked = (text: string, kept: KeptTypes | undefined): string =>
+  kept ? text.slice(0, -1) + KEPT_TYPES_SUFFIXES[kept] : text;
 
 function checkAndEncode(operations: readonly Operation[], form: Form): EncodedCommand {
   for (let at = 0; at < operations.length; at += 1)
@@ -124,13 +125,13 @@ export function encodeCanonicalOperations(operations: readonly Operation[]): Enc
 export function encodePackedOperations(
   operations: readonly Operation[],
   like: Form,
-  isReadable = false,
+  kept?: KeptTypes,
 ): EncodedCommand | undefined {
   const packed = packOperations(operations);
   if (packed === undefined) return undefined;
   const text = JSON.stringify(packed.fields);
   const json = Buffer.from(
-    like === "query" ? text.slice(0, -1) + NON_REPEATABLE_SUFFIX : marked(text, isReadable),
+    like === "query" ? text.slice(0, -1) + NON_REPEATABLE_SUFFIX : marked(text, kept),
   );
   const checksum = like === "canonical" ? crc32(FORMS.canonical(operations)) : 0;
   return encoded(joinPacked({ checksum, binary: packed.binary, json }));
@@ -162,7 +163,9 @@ export function readCommand(envelope: Envelope, level: number): DecodedCommand {
   if (refusal !== undefined) return { requestId, timestampMs, operations: [], refusal };
   try {
     const { operations, expect, omitsResults } = decodeData(envelope.type, envelope.data, level);
-    const keepsTypes = isFeatureEnabled("keptTypes", level) && isReadableCommand(envelope.data);
+    const kept = keptTypesOf(envelope.data);
+    const feature = kept === "floats" ? "keptFloats" : "keptTypes";
+    const keepsTypes = isFeatureEnabled(feature, level) ? kept : undefined;
     const isQuery = isQueryCommand(envelope.data);
     return { requestId, timestampMs, operations, expect, omitsResults, keepsTypes, isQuery };
   } catch (error) {

@@ -5,6 +5,7 @@
  */
 
 import type { JsonObject, JsonValue } from "../../base/index.js";
+import type { KeptTypes } from "../apply/request-checksum.js";
 import { canonicalText } from "../canonical.js";
 import { ValueError } from "../values/error.js";
 import { toJson } from "../values/json.js";
@@ -12,40 +13,49 @@ import { fromStored, isUnescaped, setOwn } from "../values/stored.js";
 
 /**
  * @param before - the stored properties
- * @param written - the new properties in stored form, without type tags
+ * @param written - the new properties in stored form
  */
-export function withTypesOf(before: JsonObject, written: JsonObject): JsonObject {
-  const kept: Record<string, JsonValue> = {};
-  for (const [key, value] of Object.entries(written))
-    setOwn(
-      kept,
-      key,
-      withTypeOf(Object.hasOwn(before, key) ? (before[key] as JsonValue) : null, value),
-    );
-  return kept;
+export function withTypesOf(
+  before: JsonObject,
+  written: JsonObject,
+  kept: KeptTypes = "all",
+): JsonObject {
+  const typed: Record<string, JsonValue> = {};
+  for (const [key, value] of Object.entries(written)) {
+    const stored = Object.hasOwn(before, key) ? (before[key] as JsonValue) : null;
+    setOwn(typed, key, withTypeOf(stored, value, kept));
+  }
+  return typed;
 }
 
-function withTypeOf(before: JsonValue, written: JsonValue): JsonValue {
-  if (isTagged(before)) return shownText(before) === canonicalText(written) ? before : written;
-  if (isMap(before) && isMap(written)) return withTypesOf(before, written);
+function withTypeOf(before: JsonValue, written: JsonValue, kept: KeptTypes): JsonValue {
+  if (isTagged(before))
+    return shownText(before, kept) === canonicalText(written) ? before : written;
+  if (isMap(before) && isMap(written)) return withTypesOf(before, written, kept);
   if (!Array.isArray(before) || !Array.isArray(written)) return written;
   // An element may have moved. Where its position still matches, that decides.
-  const byText = new Map<string, JsonValue>(before.map((item) => [shownText(item), item]));
+  const byText = new Map<string, JsonValue>(before.map((item) => [shownText(item, kept), item]));
   return written.map((item, at) => {
     const text = canonicalText(item);
-    const isInPlace = at < before.length && shownText(before[at]) === text;
-    return isInPlace ? before[at] : (byText.get(text) ?? withTypeOf(before[at] ?? null, item));
+    if (at < before.length && shownText(before[at], kept) === text) return before[at];
+    return byText.get(text) ?? withTypeOf(before[at] ?? null, item, kept);
   });
 }
 
-const shownText = (stored: JsonValue): string => canonicalText(toShown(stored));
+const shownText = (stored: JsonValue, kept: KeptTypes): string =>
+  canonicalText(toShown(stored, kept));
 
-/** The stored form that a write of the readable form has. */
-function toShown(stored: JsonValue): JsonValue {
-  if (isTagged(stored)) return readableOrTagged(stored);
-  if (Array.isArray(stored)) return stored.map(toShown);
+/** The stored form that a write has of the value as its client sees it. */
+function toShown(stored: JsonValue, kept: KeptTypes): JsonValue {
+  if (isTagged(stored)) {
+    const readable = readableOrTagged(stored);
+    return kept === "all" || typeof readable === "number" ? readable : stored;
+  }
+  if (Array.isArray(stored)) return stored.map((item) => toShown(item, kept));
   if (!isMap(stored)) return stored;
-  return Object.fromEntries(Object.entries(stored).map(([key, item]) => [key, toShown(item)]));
+  return Object.fromEntries(
+    Object.entries(stored).map(([key, item]) => [key, toShown(item, kept)]),
+  );
 }
 
 /** A command of the `Replicator` can store a malformed tag, which must not stop the replicas. */

@@ -112,6 +112,48 @@ describe("openReplicator", () => {
 });
 
 describe("openGraph", () => {
+  it("keeps the types of values that any member writes back, and changes the others", async () => {
+    const environments = await clusterEnvironments("raft", { NORNICDB_CLUSTER_THREADS: "single" });
+    const nodes = await Promise.all(environments.map((env) => openGraph({ env })));
+    onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))));
+    await untilServing(nodes);
+    const values = `{f: 1.0, zero: -0.0, n: 1, big: 9007199254740993, day: date('2026-01-31'),
+        list: [2.0, 2], vector: [at IN range(0, 99) | at / 3.0], at: point({x: 1, y: 2})}`;
+    for (const [own, graph] of nodes.entries()) {
+      const { records } = await graph.query<{ n: string; r: string }>(
+        `CREATE (n:N${own} ${values})-[r:R ${values}]->(n) RETURN elementId(n) AS n, elementId(r) AS r`,
+      );
+      const { n, r } = records[0]!;
+      const types = async () => {
+        const text = `MATCH (n:N${own})-[r]->() UNWIND [n, r] AS e
+            RETURN [v IN [e.f, e.zero, e.n, e.big, e.day, e.at] + e.list + e.vector[..2] | valueType(v)] AS types`;
+        const { records } = await graph.query<{ types: string[] }>(text, {}, { level: "QUORUM" });
+        return records.map(({ types }) => types.join().replaceAll(" NOT NULL", ""));
+      };
+      const { labels, properties } = (await graph.get(n, { level: "QUORUM" }))!;
+      const node = { labels, properties: { ...properties, more: 1 } };
+      const edge = {
+        from: n,
+        to: n,
+        type: "R",
+        properties: (await graph.getEdge(r))!.properties,
+      };
+      await graph.put(n, node);
+      await graph.putEdge(r, edge, { requestId: `edge ${own}` });
+      await graph.patch(n, { properties: { f: properties.f } });
+      await graph.write([
+        { op: "put_node", id: n, ...node },
+        { op: "put_edge", id: r, ...edge },
+      ]);
+      const kept = "FLOAT,FLOAT,INTEGER,INTEGER,DATE,POINT,FLOAT,INTEGER,FLOAT,FLOAT";
+      expect(await types()).toEqual([kept, kept]);
+      const changes = { f: 2, big: String(properties.big), day: String(properties.day) };
+      await graph.put(n, { labels, properties: { ...properties, ...changes } });
+      const changed = "INTEGER,FLOAT,INTEGER,STRING,STRING,POINT,FLOAT,INTEGER,FLOAT,FLOAT";
+      expect(await types()).toEqual([changed, kept]);
+    }
+  });
+
   it("takes the password from the file that NORNICDB_CONFIG names; options override env", async () => {
     const file = path.join(folder, "nornicd.yaml");
     writeFileSync(file, "auth: ann:secret-word\n");
