@@ -32,6 +32,8 @@ export const FILE_LIMITS = {
   /** The interval of the scan that finds changes without an event, and repeats failed paths. */
   rescanMs: 30_000,
   retryMs: 200,
+  /** The pause between two verifications that a member requests for its corrupt replica. */
+  repairIntervalMs: 5_000,
   /** The errors of one entry that are not transient. One can also come from a leader that steps down. */
   refusalsMax: 3,
   /** A barrier whose event takes longer is followed by a scan. */

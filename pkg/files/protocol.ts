@@ -44,6 +44,8 @@ export interface FilesHost {
   fail(cause: string): void;
   /** An operator has replaced a file that the instance uses. */
   restart(): void;
+  /** FS-13: the replica needs a snapshot. */
+  reportCorruption(finding: string): void;
   /** Resolves when the replica is not being replaced. */
   whenReadable(): Promise<void>;
   /** @returns undefined unless this node has served a `LEADER` read as the leader of that term */
@@ -62,6 +64,8 @@ export interface Fault {
   readonly kind: "unwritable" | "skipped" | "unwatched" | "slow";
   readonly path: string;
   readonly cause: string;
+  /** The replica is at fault, and not the disk. */
+  readonly isCorrupt?: true;
 }
 
 export interface Transfer {

@@ -19,6 +19,7 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { codeOf, systemError } from "../../runtime/node/system-error.js";
+import { CorruptFiles } from "../../sqlite/file/file-tables.js";
 import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
 import type { FileContent } from "../../sqlite/format/files.js";
 import { OWN_PREFIX } from "../listed-paths.js";
@@ -114,8 +115,7 @@ async function writeChunks(
       isSound = check.add(number, bytes);
       writeFileSync(descriptor, bytes);
     }
-    if (!isSound || !check.isComplete)
-      throw systemError("EBADMSG", "its copy in the replica is corrupt: run nornicctl verify");
+    if (!isSound || !check.isComplete) throw new CorruptFiles("a file differs from its digest");
     if (isSynced) fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);

@@ -14,6 +14,10 @@ export interface FilesStatus extends MemberStatus {
   readonly interruption?: string;
 }
 
+const REPAIR = {
+  text: "a member repairs its replica with another's snapshot; if this remains, run nornicctl verify. Restore a single node from its backup",
+};
+
 export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings): HealthProblem[] {
   const { failure, interruption, count, bytes, lagMs, pending, oldest, setAside } = status;
   const { filesMax, totalBytesMax, warnedShare } = FILE_LIMITS;
@@ -24,7 +28,9 @@ export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings
   return [
     ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),
     ...problemIf("files_not_replicated", describe(status, "skipped", "is not replicated")),
-    ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written")),
+    ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written"), {
+      ...(status.faults.some(({ isCorrupt }) => isCorrupt) && { remedy: REPAIR }),
+    }),
     ...problemIf("files_behind", describe(status, "unwatched", "is scanned for each cut"), {
       remedy: { text: "raise the limit, or list fewer directories" },
     }),

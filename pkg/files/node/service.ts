@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { messageOf } from "../../base/message-of.js";
 import type { FloorGate } from "../../replication/client/floor-gate.js";
 import type { AnyReplicator } from "../../replication/client/index.js";
+import { sendAdminCommand } from "../../replication/client/send.js";
 import { reportStateProblems } from "../../replication/client/state-problems.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { isBelowFloor } from "../../replication/ports/format-level.js";
@@ -74,6 +75,7 @@ export class FileService {
   #abortComparison = (): void => {};
   /** The lag at the last line about a long transfer. */
   #reportedLagMs = 0;
+  #nextRepairMs = 0;
 
   private constructor(deps: FileServiceDeps) {
     const { settings, replicator, machine, logger } = deps;
@@ -92,6 +94,7 @@ export class FileService {
       restart: () => {
         this.#mustRestart = true;
       },
+      reportCorruption: (finding) => this.#requestRepair(finding),
       async whenReadable() {
         while (machine.replacing !== undefined) await machine.replacing;
       },
@@ -317,6 +320,24 @@ export class FileService {
       await this.#thread.calls.call("seed", [roots, undefined]);
       return { name: "waiting" };
     });
+  }
+
+  /**
+   * FS-13: in a verification, this member's scrub confirms the finding, and the leader then sends a
+   * snapshot, or hands over first. After a failed request, the next finding or scrub starts another.
+   */
+  #requestRepair(finding: string): void {
+    const { replicator, logger } = this.#deps;
+    if (systemClock.monotonicMs() < this.#nextRepairMs) return;
+    this.#nextRepairMs = Number.POSITIVE_INFINITY;
+    logger.log("error", "storage_damaged", "[storage] Data on this node's disk is damaged", {
+      what: finding,
+    });
+    const allowNext = (): void => {
+      this.#nextRepairMs = systemClock.monotonicMs() + FILE_LIMITS.repairIntervalMs;
+    };
+    // A single node refuses the command, and its scrub reports the problem.
+    sendAdminCommand(replicator, "verify").then(allowNext, allowNext);
   }
 
   #onTick(): void {

@@ -5,7 +5,7 @@ import { invariant } from "../../base/index.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
 import { collectThisThread } from "../../runtime/node/garbage-collection.js";
 import { nextTurn, systemClock } from "../../runtime/node/time.js";
-import type { LoggedFile } from "../../sqlite/file/file-tables.js";
+import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.js";
 import {
   chunksOf,
   type FileContent,
@@ -85,7 +85,7 @@ export class Cutter {
 
   /**
    * @returns undefined if the request has dropped it
-   * @throws Superseded; LostDirectory; Unloggable; ReplicationError `OVERLOADED` if the disk is full
+   * @throws Superseded; LostDirectory; Unloggable; CorruptFiles; ReplicationError `OVERLOADED` if the disk is full
    */
   async take(request: CutRequest): Promise<TakenCut | undefined> {
     const { directory, faults, progress } = this.#deps;
@@ -188,7 +188,7 @@ export class Cutter {
         if (limit !== undefined) throw new Error(limitText(limit));
         cut.readings.set(file, await this.reader.read(at, stats, attempt));
       } catch (error) {
-        const isOfCut = [Superseded, LostDirectory, Unloggable].some((one) => error instanceof one);
+        const isOfCut = [Superseded, LostDirectory, Unloggable, CorruptFiles].some((one) => error instanceof one);
         if (isOfCut || isDiskRefusal(error) || this.#sending.signal.aborted) throw error;
         const blank = this.reader.blank(at, stats);
         const failed = { ...blank, kind: "failed", error: error as Error } as const;

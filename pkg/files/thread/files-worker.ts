@@ -15,6 +15,7 @@ serveCalls(
     resume: (...args) => host.call("resume", args),
     fail: (...args) => host.tell("fail", args),
     restart: () => host.tell("restart", []),
+    reportCorruption: (...args) => host.tell("reportCorruption", args),
     whenReadable: () => host.call("whenReadable", []),
     confirmLeadership: (...args) => host.call("confirmLeadership", args),
     report: (...args) => host.tell("report", args),

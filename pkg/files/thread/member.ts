@@ -30,6 +30,7 @@ import { notLogged, Publishing, ReplacedInUse } from "./publishing.js";
 import { FileRecord, stampToRecord } from "./record.js";
 import { ReplicaAccess, Superseded } from "./replica-access.js";
 import type { Root } from "./root.js";
+import { checkPatchedFiles } from "./start-check.js";
 
 const PASSES_MAX = 3;
 const TICKS_PER_REPORT = 4;
@@ -232,9 +233,10 @@ export class FileMember {
     const faults: Fault[] = [];
     const faultCounts: Partial<Record<Fault["kind"], number>> = {};
     const shared = directories.roots.filter(({ isShared }) => isShared).map(sharedFault);
-    for (const { kind, path, cause } of [...shared, ...this.#deps.faults.values()]) {
+    for (const { kind, path, cause, isCorrupt } of [...shared, ...this.#deps.faults.values()]) {
       faultCounts[kind] = (faultCounts[kind] ?? 0) + 1;
-      if (faultCounts[kind] <= FILE_LIMITS.namedMax) faults.push({ kind, path, cause });
+      if (faultCounts[kind] <= FILE_LIMITS.namedMax)
+        faults.push({ kind, path, cause, ...(isCorrupt && { isCorrupt }) });
     }
     return {
       ...progress,
@@ -349,6 +351,8 @@ export class FileMember {
     });
     if (plan === "log") this.#setUnclean({});
     if (plan === "log") for (const root of directories.roots) root.isTrusted = false;
+    const corrupt = await checkPatchedFiles(this.#deps, plan !== "disk", following.pause);
+    for (const { file } of corrupt) this.#changes.report(file);
     const edited: Place[] = [];
     for (let passes = 0; plan !== "disk" && passes < PASSES_MAX; passes += 1) {
       for (const at of await following.pass("starting", true)) edited.push(at);

@@ -1,5 +1,6 @@
 /** While the disk is the application's: takes cuts for those who wait, and after any change. */
 
+import { CorruptFiles } from "../../sqlite/file/file-tables.js";
 import { invariant } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
@@ -207,7 +208,8 @@ export class Publishing {
         for (const { done } of served) done.resolve();
       } catch (error) {
         if (this.#failure !== undefined) break;
-        if (error instanceof Unloggable || error instanceof LostDirectory) this.#fail(error);
+        const isFinal = [Unloggable, LostDirectory, CorruptFiles].some((one) => error instanceof one);
+        if (isFinal) this.#fail(error as Error);
         else if (error instanceof Superseded) {
           this.#waiters.unshift(...served);
           await delay(systemTimers, FILE_LIMITS.retryMs);

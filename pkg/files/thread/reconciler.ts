@@ -4,7 +4,7 @@ import { readdirSync, type Stats } from "node:fs";
 import { invariant } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { systemClock } from "../../runtime/node/time.js";
-import type { LoggedFile } from "../../sqlite/file/file-tables.js";
+import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.js";
 import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.js";
 import { planPath, type Step } from "../core/plan.js";
 import type { Content, Phase, Version } from "../core/view.js";
@@ -24,13 +24,12 @@ import {
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps, Stay } from "./deps.js";
 import { type Place, statPlace } from "./directories.js";
-import { type RecordedFile, stampToRecord } from "./record.js";
+import { NO_VERSION, type RecordedFile, stampToRecord } from "./record.js";
 import { Superseded } from "./replica-access.js";
 
 /** A smaller file is replaced at once. */
 const IN_PLACE_BYTES_MIN = 64 * 1024;
-/** The `data` of a file that this member has begun to change in place, and of one that equals no version. */
-const PATCHING = "patching";
+/** The `data` of a file that equals no version. */
 const LOCAL = "local";
 
 /**
@@ -88,8 +87,11 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
     if (error instanceof Superseded || attempt.signal.aborted) throw error;
     deps.replica.throwIfClosed();
     if (error instanceof ChangedMeanwhile) return "later";
-    const kind = steps.includes("write") ? "unwritable" : "skipped";
-    faults.set(at.file, { kind, path: nameOf(at), cause: messageOf(error) });
+    const isCorrupt = error instanceof CorruptFiles;
+    if (isCorrupt) deps.host.reportCorruption(error.message);
+    const kind = isCorrupt || steps.includes("write") ? "unwritable" : "skipped";
+    const fault = { kind, path: nameOf(at), cause: messageOf(error) } as const;
+    faults.set(at.file, isCorrupt ? { ...fault, isCorrupt } : fault);
     return "done";
   } finally {
     progress.transfer = null;
@@ -196,21 +198,29 @@ async function write(
   }
   const beforeOverwrite = (states: readonly number[] = [], former?: FileContent): void => {
     const { index, source } = logged as LoggedFile;
-    const patching = { kind: "file", mode: 0, mtimeMs: 0, size: 0, data: PATCHING } as const;
     // With an earlier index, so that it never counts as an edit of the log's version.
-    record.set(at, { index: index - 1, source, content: patching, stamp: "", states, former });
+    record.set(at, { index: index - 1, source, content: NO_VERSION, stamp: "", states, former });
   };
   powerLoss.forgetStop();
-  if (isAlone && isObsolete && canPatch(found, content)) {
+  if (isAlone && isObsolete && recorded.content && canPatch(found, content)) {
     const writes = () => replica.files.writesSince(content, recorded.index);
-    const states = await patchStates(file, content, writes(), pause);
-    beforeReplace();
-    beforeOverwrite(states, recorded.content);
-    return patchContent(file, content, writes(), pause);
+    // If the disk is corrupt, the whole file repairs it. If the replica is, that write fails.
+    const states = await patchStates(file, recorded.content, content, writes(), pause);
+    if (states !== undefined) {
+      beforeReplace();
+      beforeOverwrite(states, recorded.content);
+      return patchContent(file, content, writes(), pause);
+    }
+    reportMismatch(deps, at);
   }
   createParents(at.listed.absolute, at.path);
   const chunkOf = chunkSource(deps, at, content, pause);
   await writeContent(file, content, chunkOf, { beforeReplace, beforeOverwrite });
+}
+
+export function reportMismatch({ host }: MemberDeps, at: Place): void {
+  const text = `[files] ${nameOf(at)} does not match its digest, and is written again from the replica`;
+  host.log("warn", "file_corrupt", text);
 }
 
 function isTaken(at: Place): boolean {
@@ -223,7 +233,7 @@ function canPatch({ at, stats, disk, recorded }: Found, { pieces, size }: FileCo
   return (
     (recorded?.index ?? 0) >= (pieces?.baseIndex ?? Infinity) &&
     size >= IN_PLACE_BYTES_MIN &&
-    disk?.data !== PATCHING &&
+    disk?.data !== NO_VERSION.data &&
     stats?.nlink === 1 &&
     (stats.mode & 0o200) !== 0 &&
     !statOf(`${at.file}-wal`)?.size

@@ -20,6 +20,15 @@ export interface RecordedFile {
   readonly former?: FileContent | undefined;
 }
 
+/** The recorded content of a file that is being changed in place, or was found corrupt. */
+export const NO_VERSION: FileContent = {
+  kind: "file",
+  mode: 0,
+  mtimeMs: 0,
+  size: 0,
+  data: "patching",
+};
+
 /** A stamp that does not stand for the content yet matches no file, but still has the inode. */
 export function stampToRecord({ text, changedMs }: Stamp, readMs = systemClock.wallMs()): string {
   const { racyMs } = FILE_LIMITS;

@@ -8,10 +8,10 @@ export class Superseded extends Error {}
 /** This thread's connection to the replica, which a snapshot or an import can replace. */
 export class ReplicaAccess {
   readonly #file: string;
-  readonly #host: Pick<FilesHost, "whenReadable">;
+  readonly #host: Pick<FilesHost, "whenReadable" | "reportCorruption">;
   #open: { readonly connection: Connection; readonly files: LoggedFiles } | undefined;
 
-  constructor(file: string, host: Pick<FilesHost, "whenReadable">) {
+  constructor(file: string, host: Pick<FilesHost, "whenReadable" | "reportCorruption">) {
     this.#file = file;
     this.#host = host;
   }
@@ -21,7 +21,9 @@ export class ReplicaAccess {
     if (this.#open === undefined) await this.#host.whenReadable();
     if (this.#open !== undefined) return this.files;
     const connection = connect(this.#file, "read");
-    this.#open = { connection, files: new LoggedFiles(connection) };
+    const files = new LoggedFiles(connection);
+    files.onCorruption = ({ message }) => this.#host.reportCorruption(message);
+    this.#open = { connection, files };
     return this.files;
   }
 

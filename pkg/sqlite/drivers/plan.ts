@@ -12,6 +12,7 @@ import {
 } from "../sql/classify.js";
 import { isOn } from "../sql/fixed-pragmas.js";
 import { hideInternal } from "../sql/hide-internal.js";
+import { findFileTable } from "../sql/local-state.js";
 import { type Parameters, parametersOf } from "../sql/parameters.js";
 import { StatementCache } from "../sql/statement-cache.js";
 import { leadingWords, textOf, tokenize } from "../sql/tokens.js";
@@ -79,7 +80,11 @@ function destinationOf(sql: string): string | undefined {
   if (firstWordOf(sql) !== "vacuum") return undefined;
   const tokens = tokenize(sql);
   const into = tokens[tokens[1]?.name === "main" ? 2 : 1];
-  return into?.word === "into" ? `SELECT ${sql.slice(into.end)}` : undefined;
+  if (into?.word !== "into") return undefined;
+  // FS-8: the name is an expression, which may have a subquery.
+  const refusal = findFileTable(tokens);
+  if (refusal !== undefined) throw refusal;
+  return `SELECT ${sql.slice(into.end)}`;
 }
 
 /** Whether a statement has `IF EXISTS` or `IF NOT EXISTS`, for an object of the main schema. */

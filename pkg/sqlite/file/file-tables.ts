@@ -1,9 +1,15 @@
 /** The tables of the replica that hold an application's files. They exist from the first such entry. */
 
+import { crc32 } from "node:zlib";
+import { StateMachineError } from "../../replication/ports/state-machine.js";
+import { ContentCheck, chunkCount, hashOf } from "../format/file-digest.js";
 import {
+  CHECKSUMS_LEVEL,
+  CUTS_LEVEL,
   chunkAt,
   FILE_BLOCK_BYTES,
   FILE_CHUNK_BYTES,
+  FILES_LEVEL,
   type FileContent,
   type FilePath,
   type FileTotals,
@@ -11,43 +17,103 @@ import {
   nameOf,
   pathBelow,
 } from "../format/files.js";
+import type { FILE_TABLE_PREFIX } from "../sql/local-state.js";
 import type { Connection, Statement } from "./connection.js";
 import type { Metadata } from "./metadata.js";
 
-/** The columns of each, and of its index. None has an automatic one, whose name would lack the prefix. */
-const TABLES: Readonly<Record<string, readonly [columns: string, index?: string]>> = {
-  _nornic_files: [
-    `(root TEXT, path TEXT, log_index INTEGER, source TEXT,
+export interface FileTable {
+  /** FS-8: the SQL guard refuses every name with this prefix. */
+  readonly name: `${typeof FILE_TABLE_PREFIX}${string}`;
+  /** It must have no automatic index, whose name would lack the prefix. */
+  readonly definition: string;
+  /** The columns of its only index. */
+  readonly index?: string;
+  /** Its rowid, or else the columns of its primary key. */
+  readonly key: { readonly rowid: string } | { readonly order: string };
+  readonly hasLargeRows?: boolean;
+  /** The first format levels at which it exists, and at which replicas compare it. */
+  readonly level: number;
+  readonly comparedLevel: number;
+}
+
+const FILE_TABLES: readonly FileTable[] = [
+  {
+    name: "_nornic_files",
+    definition: `(root TEXT, path TEXT, log_index INTEGER, source TEXT,
     content TEXT, PRIMARY KEY (root, path)) WITHOUT ROWID`,
-    "log_index",
-  ],
-  _nornic_file_chunks: ["(hash TEXT PRIMARY KEY, id INTEGER, uses INTEGER) WITHOUT ROWID"],
-  _nornic_file_data: ["(id INTEGER PRIMARY KEY, bytes BLOB)"],
-  _nornic_file_sources: ["(source TEXT PRIMARY KEY, log_index INTEGER) WITHOUT ROWID"],
-  _nornic_file_pieces: [
-    "(id INTEGER PRIMARY KEY, file INTEGER, log_index INTEGER, hash TEXT, bytes BLOB)",
-    "file, log_index",
-  ],
-  _nornic_file_parts: ["(number INTEGER PRIMARY KEY, changes TEXT, bytes BLOB)"],
-};
+    index: "log_index",
+    key: { order: "root, path" },
+    level: FILES_LEVEL,
+    comparedLevel: FILES_LEVEL,
+  },
+  {
+    name: "_nornic_file_chunks",
+    definition: "(hash TEXT PRIMARY KEY, id INTEGER, uses INTEGER) WITHOUT ROWID",
+    key: { order: "hash" },
+    level: FILES_LEVEL,
+    comparedLevel: FILES_LEVEL,
+  },
+  {
+    name: "_nornic_file_data",
+    definition: "(id INTEGER PRIMARY KEY, bytes BLOB)",
+    key: { rowid: "id" },
+    hasLargeRows: true,
+    level: FILES_LEVEL,
+    comparedLevel: FILES_LEVEL,
+  },
+  {
+    name: "_nornic_file_sources",
+    definition: "(source TEXT PRIMARY KEY, log_index INTEGER) WITHOUT ROWID",
+    key: { order: "source" },
+    level: FILES_LEVEL,
+    comparedLevel: CHECKSUMS_LEVEL,
+  },
+  {
+    // A row without bytes names a chunk. In the row of a block, `hash` is its `blockChecksum`.
+    name: "_nornic_file_pieces",
+    definition: "(id INTEGER PRIMARY KEY, file INTEGER, log_index INTEGER, hash TEXT, bytes BLOB)",
+    index: "file, log_index",
+    // The ids are sparse, so equal ranges of them would hold very unequal shares of the rows.
+    key: { order: "id" },
+    hasLargeRows: true,
+    level: CUTS_LEVEL,
+    comparedLevel: CHECKSUMS_LEVEL,
+  },
+  {
+    name: "_nornic_file_parts",
+    definition: "(number INTEGER PRIMARY KEY, changes TEXT, bytes BLOB)",
+    key: { rowid: "number" },
+    hasLargeRows: true,
+    level: CUTS_LEVEL,
+    comparedLevel: CHECKSUMS_LEVEL,
+  },
+];
 
-export const CUT_TABLES = ["_nornic_file_pieces", "_nornic_file_parts"];
+export const CUT_TABLES = FILE_TABLES.filter(({ level }) => level === CUTS_LEVEL);
 
-export function fileTablesOf(totals: FileTotals | undefined): string[] {
-  const all = totals === undefined ? [] : Object.keys(TABLES);
-  return all.filter((name) => totals?.lastId !== undefined || !CUT_TABLES.includes(name));
+/** The tables that a replica with these totals has. */
+export function fileTablesOf(totals: FileTotals | undefined): FileTable[] {
+  if (totals === undefined) return [];
+  return FILE_TABLES.filter(({ level }) => level < CUTS_LEVEL || totals.lastId !== undefined);
 }
 
 /** An adopted or imported file may have been a replica before. */
 export function dropFileTables(connection: Connection): void {
-  for (const name of Object.keys(TABLES)) connection.exec(`DROP TABLE IF EXISTS main.${name}`);
+  for (const { name } of FILE_TABLES) connection.exec(`DROP TABLE IF EXISTS main.${name}`);
 }
 
-export function createFileTables(connection: Connection, names: readonly string[]): void {
-  const tables = Object.entries(TABLES).filter(([name]) => names.includes(name));
-  for (const [name, [columns]] of tables) connection.exec(`CREATE TABLE main.${name} ${columns}`);
-  for (const [name, [, index]] of tables)
+export function createFileTables(connection: Connection, tables: readonly FileTable[]): void {
+  for (const { name, definition } of tables)
+    connection.exec(`CREATE TABLE main.${name} ${definition}`);
+  for (const { name, index } of tables)
     if (index) connection.exec(`CREATE INDEX main.${name}_by_index ON ${name} (${index})`);
+}
+
+/** FS-13: this replica's rows contradict a hash, a checksum or a digest. */
+export class CorruptFiles extends StateMachineError {
+  constructor(finding: string) {
+    super("STORAGE_DAMAGED", `this member's replica of the listed files is corrupt: ${finding}`);
+  }
 }
 
 /** Prepares each statement at its first use, because its table may not exist before. */
@@ -66,6 +132,8 @@ export function lazyStatements<Name extends string>(
 /** A patched file has a slot for the hash of each chunk, and then one for each of its blocks. */
 export const SLOTS = 1 + FILE_CHUNK_BYTES / FILE_BLOCK_BYTES;
 export const slotOfBlock = (block: number): number => block + 1 + Math.floor(block / (SLOTS - 1));
+export const blockChecksum = (slot: number, bytes: Buffer): string =>
+  crc32(bytes, slot).toString(16);
 /** The id of a piece, from the file's id and the slot. */
 export const PIECE = "(? << 32 | ?)";
 
@@ -89,11 +157,21 @@ const QUERIES = {
   below: IN_BOTH_FORMS("SELECT root, path", "path > ? AND path < ? AND content NOT NULL"),
   since: `SELECT root, path FROM _nornic_files INDEXED BY _nornic_files_by_index
     WHERE log_index > ? AND source != ?`,
+  patchedSince: `SELECT root, path FROM _nornic_files INDEXED BY _nornic_files_by_index
+    WHERE log_index > ? AND instr(content, '"pieces":')`,
   hasChunk: "SELECT 1 FROM _nornic_file_chunks WHERE hash = ?",
   unusedChunk: "SELECT 1 FROM _nornic_file_chunks WHERE uses = 0 LIMIT 1",
   chunk: "SELECT bytes FROM _nornic_file_chunks JOIN _nornic_file_data USING (id) WHERE hash = ?",
+  // The caller's content may be one that a later entry has replaced, and its chunks are then gone.
+  lostChunk: `SELECT 1 FROM (SELECT ? AS wanted) WHERE NOT EXISTS
+      (SELECT 1 FROM _nornic_file_chunks JOIN _nornic_file_data USING (id) WHERE hash = wanted)
+    AND EXISTS (SELECT 1 FROM _nornic_files WHERE instr(content, wanted))`,
   source: "SELECT log_index FROM _nornic_file_sources WHERE source = ?",
-  hashes: `SELECT hash FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE} LIMIT 2`,
+  hashes: `SELECT iif(bytes IS NULL, hash, NULL) FROM _nornic_file_pieces
+    WHERE id >= ${PIECE} AND id < ${PIECE} LIMIT 2`,
+  hasPiece: `SELECT 1 FROM _nornic_file_pieces WHERE id = ${PIECE} AND hash = ?`,
+  uncheckedBlock: `SELECT 1 FROM _nornic_file_pieces
+    WHERE id >= ${PIECE} AND id < ${PIECE} AND hash IS NULL LIMIT 1`,
   pieces: `SELECT id & 0xffffffff, hash, bytes FROM _nornic_file_pieces
     WHERE id >= ${PIECE} AND id < ${PIECE} ORDER BY id`,
   newSlots: `SELECT id & 0xffffffff FROM _nornic_file_pieces
@@ -102,10 +180,13 @@ const QUERIES = {
 
 type Piece = [slot: number, hash: string | null, bytes: Buffer | null];
 
-/** Reads the files of a replica. */
+/** Reads the files of a replica. Every method throws `CorruptFiles` instead of a corrupt result. */
 export class LoggedFiles {
+  onCorruption = (_error: CorruptFiles): void => {};
   readonly #statement: (name: keyof typeof QUERIES) => Statement;
   #hasTables: boolean;
+  /** Consecutive blocks are in one chunk, which is then read and hashed once. */
+  #lastChunk: { readonly hash: string; readonly bytes: Buffer } | undefined;
 
   /** @param hasTables - the open transaction has created them, and not yet saved the metadata */
   constructor(connection: Connection, hasTables = false) {
@@ -123,7 +204,8 @@ export class LoggedFiles {
     const [row] = this.#select<[number, string, string | null]>("file", ...params);
     if (row === undefined) return undefined;
     const [index, source, json] = row;
-    const content = json === null ? undefined : (JSON.parse(json) as FileContent);
+    const content = json === null ? undefined : parseContent(json);
+    if (content === null) this.#fail(`the row of ${nameOf(at)} is malformed`);
     return { index, source, content };
   }
 
@@ -145,6 +227,31 @@ export class LoggedFiles {
     return this.#paths("since", index, exceptSource);
   }
 
+  /** The paths whose current version is a patched one, and newer than `index`. */
+  patchedSince(index: number): FilePath[] {
+    return this.#paths("patchedSince", index);
+  }
+
+  /** Whether it has a block without a checksum, which only the file's digest can verify. */
+  hasUncheckedBlocks({ pieces }: FileContent): boolean {
+    if (pieces === undefined) return false;
+    return this.#select("uncheckedBlock", pieces.id, 0, pieces.id + 1, 0).length > 0;
+  }
+
+  /** Compares a whole file with its hashes or its digest. Yields after each chunk. */
+  *verify(name: string, content: FileContent): Generator<void, void> {
+    const check = new ContentCheck(content);
+    let isSound = true;
+    for (let number = 0; isSound && number < chunkCount(content.size); number += 1) {
+      // `chunk` has compared the bytes of a whole version with their hash.
+      isSound = content.pieces
+        ? check.add(number, this.readChunk(content, number))
+        : this.chunk(chunkAt(content, number)) !== undefined;
+      yield;
+    }
+    if (!isSound || !check.isComplete) this.#fail(`${name} differs from its digest`);
+  }
+
   hasChunk(hash: string): boolean {
     return this.#select("hasChunk", hash).length > 0;
   }
@@ -153,8 +260,19 @@ export class LoggedFiles {
     return this.#select("unusedChunk").length > 0;
   }
 
+  /** The caller must not change the result. */
   chunk(hash: string | null | undefined): Buffer | undefined {
-    return this.#select<[Buffer]>("chunk", hash ?? "")[0]?.[0];
+    if (!hash) return undefined;
+    if (hash === this.#lastChunk?.hash) return this.#lastChunk.bytes;
+    const bytes = this.#select<[Buffer]>("chunk", hash)[0]?.[0];
+    if (bytes === undefined) {
+      if (this.#select("lostChunk", hash).length > 0) this.#fail("a chunk is missing");
+      return undefined;
+    }
+    if (!Buffer.isBuffer(bytes) || hashOf(bytes) !== hash)
+      this.#fail("a chunk differs from its hash");
+    this.#lastChunk = { hash, bytes };
+    return bytes;
   }
 
   /** @returns undefined if the chunk has changed blocks, or is beyond the end */
@@ -173,8 +291,10 @@ export class LoggedFiles {
     const first = number * SLOTS;
     const length = Math.min(content.size - number * FILE_CHUNK_BYTES, FILE_CHUNK_BYTES);
     const result = Buffer.alloc(Math.max(length, 0));
-    for (const [slot, hash, bytes] of this.#select<Piece>("pieces", id, first, id, first + SLOTS))
-      (bytes ?? this.chunk(hash))?.copy(result, Math.max(slot - first - 1, 0) * FILE_BLOCK_BYTES);
+    for (const piece of this.#select<Piece>("pieces", id, first, id, first + SLOTS)) {
+      const start = Math.max(piece[0] - first - 1, 0) * FILE_BLOCK_BYTES;
+      this.#bytesOf(id, piece)?.copy(result, start);
+    }
     return result;
   }
 
@@ -182,14 +302,16 @@ export class LoggedFiles {
   readBlock(content: FileContent, block: number): Buffer {
     const id = content.pieces?.id;
     const slot = slotOfBlock(block);
-    const piece = (at: number): Piece | undefined =>
-      this.#select<Piece>("pieces", id, at, id, at + 1)[0];
-    const changed = id === undefined ? undefined : piece(slot)?.[2];
-    if (changed) return changed;
     const number = Math.floor(slot / SLOTS);
-    const hash = id === undefined ? chunkAt(content, number) : piece(number * SLOTS)?.[1];
+    const read = (at: number): Buffer | undefined => {
+      const [piece] = id === undefined ? [] : this.#select<Piece>("pieces", id, at, id, at + 1);
+      return piece && this.#bytesOf(id as number, piece);
+    };
+    const changed = read(slot);
+    if (changed) return changed;
+    const chunk = id === undefined ? this.chunk(chunkAt(content, number)) : read(number * SLOTS);
     const start = (block * FILE_BLOCK_BYTES) % FILE_CHUNK_BYTES;
-    return this.chunk(hash)?.subarray(start, start + FILE_BLOCK_BYTES) ?? Buffer.alloc(0);
+    return chunk?.subarray(start, start + FILE_BLOCK_BYTES) ?? Buffer.alloc(0);
   }
 
   /** What turns the version of `index` into this patched one, apart from its size. */
@@ -207,6 +329,24 @@ export class LoggedFiles {
     return this.#select<[number]>("source", source)[0]?.[0] ?? 0;
   }
 
+  #bytesOf(id: number, [slot, hash, bytes]: Piece): Buffer | undefined {
+    if (bytes !== null) {
+      if (Buffer.isBuffer(bytes) && (hash === null || hash === blockChecksum(slot, bytes)))
+        return bytes;
+      this.#fail("a block differs from its checksum");
+    }
+    const chunk = this.chunk(hash);
+    if (chunk === undefined && this.#select("hasPiece", id, slot, hash).length > 0)
+      this.#fail("a chunk is missing");
+    return chunk;
+  }
+
+  #fail(finding: string): never {
+    const error = new CorruptFiles(finding);
+    this.onCorruption(error);
+    throw error;
+  }
+
   #paths(name: keyof typeof QUERIES, ...params: unknown[]): FilePath[] {
     return this.#select<[string, string]>(name, ...params).map(([root, path]) => ({ root, path }));
   }
@@ -214,5 +354,20 @@ export class LoggedFiles {
   #select<Row>(name: keyof typeof QUERIES, ...params: unknown[]): Row[] {
     this.#hasTables ||= this.totals() !== NO_FILES;
     return this.#hasTables ? (this.#statement(name).raw().all(params) as Row[]) : [];
+  }
+}
+
+/** @returns null if it is malformed */
+function parseContent(json: string): FileContent | null {
+  try {
+    const content: FileContent = JSON.parse(json);
+    const isValid =
+      typeof content.data === "string" &&
+      Number.isSafeInteger(content.size) &&
+      (content.digest === undefined) === (content.pieces?.id === undefined) &&
+      /^[0-9a-f]+$/.test(content.digest ?? "0");
+    return isValid ? content : null;
+  } catch {
+    return null;
   }
 }

@@ -9,6 +9,8 @@ import { isSafeCount } from "../../base/index.js";
 export const FILES_LEVEL = 13;
 /** Cuts, patches, and names in place of roots and paths. */
 export const CUTS_LEVEL = 14;
+/** Each changed block has a checksum, and replicas compare all internal tables. */
+export const CHECKSUMS_LEVEL = 15;
 export const FILE_CHUNK_BYTES = 256 * 1024;
 export const FILE_BLOCK_BYTES = 4096;
 /** SHA-256 in base64url. */
@@ -139,7 +141,7 @@ function isListOf(list: unknown, isItem: (item: unknown) => boolean): boolean {
   return Array.isArray(list) && list.every(isItem);
 }
 
-function isChange(given: unknown): boolean {
+export function isChange(given: unknown): boolean {
   const { root, path, base, content, patch } = Object(given);
   if (typeof root !== "string" || !isRelativePath(path) || !isSafeCount(base)) return false;
   const { kind, mode, mtimeMs, size, data, digest, pieces } = Object(content);

@@ -16,7 +16,9 @@ import {
   storedTables,
 } from "../file/catalog.js";
 import { type Connection, selectColumn } from "../file/connection.js";
-import { appliedMigrations, readMetadata } from "../file/metadata.js";
+import { fileTablesOf } from "../file/file-tables.js";
+import { appliedMigrations, type Metadata, readMetadata } from "../file/metadata.js";
+import { CHECKSUMS_LEVEL } from "../format/files.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { quoteName } from "../sql/tokens.js";
 
@@ -37,11 +39,28 @@ interface RowSource {
   readonly hasLargeRows?: boolean;
 }
 
-const FILE_SOURCES: readonly RowSource[] = [
-  { name: "_nornic_files", order: "root, path" },
-  { name: "_nornic_file_chunks", order: "hash" },
-  { name: "_nornic_file_data", rowid: "id", hasLargeRows: true },
-].map((one) => ({ ...one, table: one.name, columns: "*" }));
+/**
+ * The idempotency cache, and the parts of an import or a transaction. The text of an error depends
+ * on the version of SQLite. `_nornic_session` is left out, because its rows are never read.
+ */
+const INTERNAL_SOURCES: readonly RowSource[] = [
+  {
+    name: "_nornic_requests",
+    columns: "log_index, id, at_ms, code, iif(code IS NULL, result, NULL)",
+    rowid: "log_index",
+  },
+  { name: "_nornic_results", columns: "*", order: "end_offset", hasLargeRows: true },
+  { name: "_nornic_chunks", columns: "*", order: "number", hasLargeRows: true },
+].map((one) => ({ ...one, table: one.name }));
+
+/** The traces are compared only in samples. The order of the keys depends on the releases that ran. */
+function comparedState({ trace: _trace, markedTrace: _marked, ...state }: Metadata): string {
+  const sorted = (value: object): object =>
+    Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+  return JSON.stringify(state, (_, value) =>
+    value?.constructor === Object ? sorted(value) : value,
+  );
+}
 
 /**
  * A table's checksum goes to the shard of its name. Yields regularly, so that it can be cancelled.
@@ -57,7 +76,9 @@ export function* checksums(
   const header = ["user_version", "application_id"].map((name) => connection.pragma(name));
   const hash = new RowHash();
   hash.add([JSON.stringify([objects, header, appliedMigrations(connection)])]);
-  if (slices !== undefined) hash.add([readMetadata(connection).markedTrace]);
+  const metadata = readMetadata(connection);
+  if (slices !== undefined) hash.add([metadata.markedTrace]);
+  if (metadata.level >= CHECKSUMS_LEVEL) hash.add([comparedState(metadata)]);
   sums[0] = hash.take();
   for (const source of rowSources(connection, objects)) {
     const shard = crc32(source.name) % SHARDS;
@@ -117,7 +138,10 @@ function* rowSources(
   connection: Connection,
   objects: readonly SchemaObject[],
 ): Iterable<RowSource> {
-  if (readMetadata(connection).files !== undefined) yield* FILE_SOURCES;
+  const { files, level } = readMetadata(connection);
+  if (level >= CHECKSUMS_LEVEL) yield* INTERNAL_SOURCES;
+  for (const { name, key, hasLargeRows = false, comparedLevel } of fileTablesOf(files))
+    if (level >= comparedLevel) yield { name, table: name, columns: "*", ...key, hasLargeRows };
   const encoded = new Set<string>();
   for (const object of objects) {
     const { name } = object;

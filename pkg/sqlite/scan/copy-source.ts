@@ -4,7 +4,7 @@ import { invalid } from "../errors.js";
 import { describeObject, schemaObjects, storedTables } from "../file/catalog.js";
 import { type Connection, selectColumn, withConnection } from "../file/connection.js";
 import { readStart } from "../file/file-header.js";
-import { findLocalTable } from "../sql/local-state.js";
+import { findFileTable, findLocalTable } from "../sql/local-state.js";
 import { quoteName, tokenize } from "../sql/tokens.js";
 import { createClockGuards } from "../writer/clock-guards.js";
 import { SchemaInfo } from "../writer/schema-info.js";
@@ -111,7 +111,8 @@ function copyParts(source: string, target: string): void {
 function findUnusable(connection: Connection): string[] {
   return schemaObjects(connection).flatMap(({ type, name, sql }) => {
     try {
-      const error = findLocalTable(tokenize(sql));
+      const tokens = tokenize(sql);
+      const error = findFileTable(tokens) ?? findLocalTable(tokens);
       if (error !== undefined) throw error;
       if (type !== "table") return [];
       describeObject(connection, "table_info", name);

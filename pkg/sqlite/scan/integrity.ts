@@ -3,11 +3,16 @@
 import { sqliteCodeOf } from "../errors.js";
 import { findCorruption, moduleOf, type SchemaObject, schemaObjects } from "../file/catalog.js";
 import { type Connection, selectColumn } from "../file/connection.js";
+import { CorruptFiles, fileTablesOf, LoggedFiles } from "../file/file-tables.js";
+import { readMetadata } from "../file/metadata.js";
+import { isRegular, nameOf } from "../format/files.js";
 import { quoteName } from "../sql/tokens.js";
 
 /** Other findings, such as a violated constraint, are equal on all replicas. */
 const CORRUPT =
   / (in|from|of) index |^row not in PRIMARY KEY order|^malformed inverted|^fts5: |^In RTree/;
+
+const UNUSED_CHUNKS = "SELECT hash FROM _nornic_file_chunks WHERE uses = 0";
 
 /**
  * Yields between tables, so that it can be cancelled.
@@ -16,12 +21,34 @@ const CORRUPT =
 export function* checkIntegrity(connection: Connection): Generator<void, string | undefined> {
   const corruption = findCorruption(connection);
   if (corruption !== undefined) return corruption;
-  for (const table of schemaObjects(connection).filter(maintainsItsIndexes)) {
+  const fileTables = fileTablesOf(readMetadata(connection).files);
+  const tables = [...schemaObjects(connection).filter(maintainsItsIndexes), ...fileTables];
+  for (const { name } of tables) {
     yield;
-    const finding = checkTable(connection, table.name);
-    if (finding !== undefined) return `table ${table.name}: ${finding.replaceAll("\n", " ")}`;
+    const finding = checkTable(connection, name);
+    if (finding !== undefined) return `table ${name}: ${finding.replaceAll("\n", " ")}`;
   }
-  return undefined;
+  return fileTables.length > 0 ? yield* checkFiles(connection) : undefined;
+}
+
+/** FS-13: needs no other replica, so it also decides between two, and protects a single one. */
+function* checkFiles(connection: Connection): Generator<void, string | undefined> {
+  const files = new LoggedFiles(connection);
+  try {
+    for (const at of files.changedSince(0)) {
+      const content = files.get(at)?.content;
+      if (isRegular(content)) yield* files.verify(nameOf(at), content);
+    }
+    // A later file may use one of these without sending it again.
+    for (const hash of selectColumn<string>(connection, UNUSED_CHUNKS)) {
+      files.chunk(hash);
+      yield;
+    }
+    return undefined;
+  } catch (error) {
+    if (error instanceof CorruptFiles) return error.message;
+    throw error;
+  }
 }
 
 /** Ordinary statements can leave a full-text table with the option `content` inconsistent. */

@@ -8,6 +8,7 @@ import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
 import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
 import { ignoredPragma, temporaryPragma, unavailableSetting } from "./ignored-pragmas.js";
 import {
+  FILE_TABLE,
   findFileTable,
   findLocalCall,
   findLocalTable,
@@ -173,7 +174,7 @@ function describe(sql: string, tokens: readonly Token[]): StatementInfo {
   const words = leadingWords(tokens);
   const remedy = UNSUPPORTED.get(verb);
   if (remedy !== undefined) throw notReplicable(verb.toUpperCase(), remedy);
-  const fileTable = /_nornic_file/i.test(sql) && findFileTable(tokens);
+  const fileTable = FILE_TABLE.test(sql) && findFileTable(tokens);
   if (fileTable) throw fileTable;
   const createsTemporary = verb === "create" && isTemporary(tokens);
   // SQLite executes many pragmas while it compiles them, even under EXPLAIN.

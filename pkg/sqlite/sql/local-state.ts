@@ -28,9 +28,16 @@ export const INTERNAL_PREFIX = "_nornic_";
 const LOCAL_TABLES = /^(dbstat|sqlite_(stat[1-4]|dbpage|temp_master|temp_schema))$/;
 const INTERNAL_TABLES = /^_nornic_(state|requests|results|session|chunks|migrations)$/;
 
+export const FILE_TABLE_PREFIX = "_nornic_file";
+/**
+ * It may be inside a quoted argument of a module, or follow the number of a parameter. A virtual
+ * table's shadow tables extend its name, so no end is required either.
+ */
+export const FILE_TABLE = new RegExp(`(?<![a-z_$])${FILE_TABLE_PREFIX}`, "i");
+
 /** FS-8: an application's files may hold its keys, which an injected query must not reach. */
 export function findFileTable(tokens: readonly Token[]): Error | undefined {
-  const named = tokens.filter(({ name }) => /_nornic_file(s|_chunks|_data|_sources)\b/.test(name));
+  const named = tokens.filter(({ name }) => FILE_TABLE.test(name));
   const tables = named.length > 0 ? tableNames(tokens) : [];
   const token = named.find((one) => !one.isString || tables.includes(one));
   return (

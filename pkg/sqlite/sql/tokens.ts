@@ -12,7 +12,8 @@ export interface Token {
   readonly end: number;
 }
 
-const WORD = /[:@#]?[\w$\u0080-\uffff]+/y;
+/** The number of a parameter ends at its last digit, so `?1FROM` has a keyword. */
+const WORD = /(?<=\?)\d+|[:@#]?[\w$\u0080-\uffff]+/y;
 const CLOSING: Readonly<Record<string, string>> = { "'": "'", '"': '"', "`": "`", "[": "]" };
 /** A shorter text is not searched for bulk data. */
 const BULK_CHARS_MIN = 4_096;

@@ -134,6 +134,11 @@ export class Applier {
     this.rollBack();
   }
 
+  /** A corrupt replica opens, so that its node can start and get a snapshot. */
+  get corruption(): Error | undefined {
+    return this.#requests.corruption;
+  }
+
   /** @returns the command, with nothing applied, if the file that it names must be installed first */
   apply(logged: Entry, held?: HeldCommand): CommandBody | undefined {
     const entry = logged.kind === "level" ? this.#raiseVersion(logged) : logged;

@@ -7,6 +7,7 @@ import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/s
 import { withConnection } from "../file/connection.js";
 import { LoggedFiles } from "../file/file-tables.js";
 import { dropInternalTables, readMetadata } from "../file/metadata.js";
+import { sumOf } from "../format/file-digest.js";
 import { classify } from "../sql/classify.js";
 
 const hashOf = (text: string) => createHash("sha256").update(text).digest("base64url");
@@ -57,8 +58,10 @@ it("files need format level 13", () => {
 it("FS-7 the patches of one batch survive OR ROLLBACK after them", () => {
   const { run, read } = replicaAt(14);
   const at = { root: "data", path: "a" };
-  const content = { kind: "file", mode: 0o600, mtimeMs: 1, size: 2, data: "", digest: "0" };
+  const file = { kind: "file", mode: 0o600, mtimeMs: 1, size: 2, data: "" };
   const patch = (number: number, base: number, text: string) => {
+    const digest = sumOf(Buffer.from(["x\0", "xy"][number]), 0).toString(16);
+    const content = { ...file, digest };
     const changes = [{ ...at, base, content, patch: { chunks: [], ranges: [[number, 1]] } }];
     const cut = { number, part: 0, isLast: true };
     return command(["files", { source: "a", chunks: [], changes, cut }], Buffer.from(text));

@@ -1,5 +1,6 @@
 import type { Connection, Statement } from "../file/connection.js";
 import {
+  CorruptFiles,
   CUT_TABLES,
   createFileTables,
   dropFileTables,
@@ -10,6 +11,7 @@ import {
 } from "../file/file-tables.js";
 import type { Metadata } from "../file/metadata.js";
 import {
+  CHECKSUMS_LEVEL,
   CUTS_LEVEL,
   chunksOf,
   type FileChange,
@@ -17,6 +19,7 @@ import {
   type FilePath,
   type FilesEntry,
   type FileTotals,
+  isChange,
   isRegular,
   NO_FILES,
   nameOf,
@@ -154,7 +157,7 @@ export class FileWriter {
     const partAt = (at: number): readonly [readonly FileChange[], Buffer] | undefined => {
       if (at === part) return [changes, bytes];
       const row = this.#statement("part").raw().get(at) as [string, Buffer] | undefined;
-      return row && [JSON.parse(row[0]), row[1]];
+      return row && [parseChanges(row[0]), row[1]];
     };
     const fits = (one: FileChange): boolean =>
       (this.#files.get(one)?.index ?? 0) === one.base && this.#hasChunks(one);
@@ -181,7 +184,15 @@ export class FileWriter {
     let content = change.content ?? undefined;
     if (change.patch && content) {
       const patched = { ...content, pieces: before?.content?.pieces ?? this.#split(before, index) };
-      this.#contents.patch(patched, change.patch, take, index);
+      const patching = {
+        name: nameOf(change),
+        before: before?.content,
+        content: patched,
+        patch: change.patch,
+        index,
+        hasChecksums: this.#metadata.level >= CHECKSUMS_LEVEL,
+      };
+      this.#contents.patch(patching, take);
       content = patched;
     } else this.#contents.replace(before?.content, content);
     const key = this.#hasNames ? ["", nameOf(change)] : [change.root, change.path];
@@ -224,4 +235,14 @@ export class FileWriter {
       prunedIndex: pruned.reduce((a, b) => Math.max(a, b), prunedIndex),
     });
   }
+}
+
+function parseChanges(json: string): FileChange[] {
+  try {
+    const changes: FileChange[] = JSON.parse(json);
+    if (changes.every(isChange)) return changes;
+  } catch {
+    // The entry was valid, so any other text is corrupt.
+  }
+  throw new CorruptFiles("a stored part of a cut is malformed");
 }

@@ -87,7 +87,7 @@ function toReplica(
       "_nornic_requests",
       "_nornic_results",
       ...(keepsMigrations ? ["_nornic_migrations"] : []),
-      ...fileTablesOf(metadata.files),
+      ...fileTablesOf(metadata.files).map(({ name }) => name),
     ]) {
       const select = connection.prepare(`SELECT * FROM ${table}`).raw().safeIntegers();
       const insert = replica.prepare(

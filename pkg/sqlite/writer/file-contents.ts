@@ -2,12 +2,14 @@
 
 import type { Connection, Statement } from "../file/connection.js";
 import {
+  blockChecksum,
   type LoggedFiles,
   lazyStatements,
   PIECE,
   SLOTS,
   slotOfBlock,
 } from "../file/file-tables.js";
+import { chunkCount, sumOf } from "../format/file-digest.js";
 import {
   chunksOf,
   FILE_BLOCK_BYTES,
@@ -18,6 +20,8 @@ import {
 } from "../format/files.js";
 
 const END_SLOT = 2 ** 32 - 1;
+/** To hash more would stall the apply. Such a patch is left to the hashes of its chunks, and the scrub. */
+const CHECKED_CHUNKS_MAX = 64;
 
 const WRITES = {
   addData: "INSERT INTO _nornic_file_data (bytes) VALUES (?)",
@@ -27,12 +31,23 @@ const WRITES = {
   sweep: "DELETE FROM _nornic_file_chunks WHERE uses = 0 RETURNING id",
   dropData: "DELETE FROM _nornic_file_data WHERE id = ?",
   putPiece: `INSERT INTO _nornic_file_pieces VALUES (${PIECE}, ?, ?, ?, ?)
-    ON CONFLICT DO UPDATE SET log_index = excluded.log_index, bytes = excluded.bytes`,
-  hashes: `SELECT hash FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE}`,
+    ON CONFLICT DO UPDATE
+    SET log_index = excluded.log_index, hash = excluded.hash, bytes = excluded.bytes`,
+  hashes: `SELECT iif(bytes IS NULL, hash, NULL) FROM _nornic_file_pieces
+    WHERE id >= ${PIECE} AND id < ${PIECE}`,
   dropPieces: `DELETE FROM _nornic_file_pieces WHERE id >= ${PIECE} AND id < ${PIECE}`,
 } as const;
 
 export type PatchedContent = FileContent & Required<Pick<FileContent, "pieces">>;
+
+interface Patching {
+  readonly name: string;
+  readonly before: FileContent | undefined;
+  readonly content: PatchedContent;
+  readonly patch: FilePatch;
+  readonly index: number;
+  readonly hasChecksums: boolean;
+}
 
 /** Hands out the bytes that follow an entry's JSON, in order. */
 export function bytesFrom(bytes: Buffer): (length: number) => Buffer {
@@ -78,31 +93,60 @@ export class FileContents {
     this.replace(before, undefined);
   }
 
-  patch(
-    content: PatchedContent,
-    { chunks, ranges }: FilePatch,
-    take: (length: number) => Buffer,
-    index: number,
-  ): void {
+  /**
+   * FS-13: derives the new digest from the former one and the blocks that change, as the sender did.
+   * @throws CorruptFiles
+   */
+  patch(patching: Patching, take: (length: number) => Buffer): void {
+    const { name, content, patch, index, hasChecksums } = patching;
+    const { chunks, ranges } = patch;
     const { id } = content.pieces;
-    this.#dropPieces(id, Math.ceil(content.size / FILE_CHUNK_BYTES) * SLOTS, END_SLOT);
+    let digest = this.#digestWithChunks(patching);
+    this.#dropPieces(id, chunkCount(content.size) * SLOTS, END_SLOT);
     for (const [number, hash] of chunks) {
       this.#dropPieces(id, number * SLOTS, (number + 1) * SLOTS);
       this.#putChunk(id, number, hash, index);
     }
+    let old: Buffer | undefined;
     let bytes: Buffer | undefined;
     for (const [at, [offset, length]] of ranges.entries()) {
       const block = Math.floor(offset / FILE_BLOCK_BYTES);
       const start = block * FILE_BLOCK_BYTES;
-      bytes ??= Buffer.concat(
-        [this.#files.readBlock(content, block)],
-        Math.min(content.size - start, FILE_BLOCK_BYTES),
-      );
+      old ??= this.#files.readBlock(content, block);
+      bytes ??= Buffer.concat([old], Math.min(content.size - start, FILE_BLOCK_BYTES));
       take(length).copy(bytes, offset - start);
       if (Math.floor((ranges[at + 1]?.[0] ?? -1) / FILE_BLOCK_BYTES) === block) continue;
-      this.#statement("putPiece").run(id, slotOfBlock(block), id, index, null, bytes);
+      const slot = slotOfBlock(block);
+      const checksum = hasChecksums ? blockChecksum(slot, bytes) : null;
+      this.#statement("putPiece").run(id, slot, id, index, checksum, bytes);
+      if (digest !== undefined) digest ^= sumOf(old, start) ^ sumOf(bytes, start);
+      old = undefined;
       bytes = undefined;
     }
+    const derived = digest?.toString(16);
+    // The entry is at fault if the rows have the derived digest. No snapshot would correct that, and
+    // a failure would stop every replica, and every replay of the log, at this entry.
+    if (derived !== undefined && derived !== content.digest)
+      this.#files.verify(name, { ...content, digest: derived }).toArray();
+  }
+
+  /**
+   * The digest after the chunks of a patch, and before its ranges.
+   * @returns undefined after a whole version, which has no digest, and only chunks that are hashed
+   *   as they are read
+   */
+  #digestWithChunks({ before, content, patch }: Patching): bigint | undefined {
+    if (before?.digest === undefined) return undefined;
+    const count = chunkCount(before.size);
+    const removed = patch.chunks.map(([number]) => number).filter((number) => number < count);
+    for (let number = chunkCount(content.size); number < count; number += 1) removed.push(number);
+    if (Math.max(removed.length, patch.chunks.length) > CHECKED_CHUNKS_MAX) return undefined;
+    let digest = BigInt(`0x${before.digest}`);
+    for (const number of removed)
+      digest ^= sumOf(this.#files.readChunk(before, number), number * FILE_CHUNK_BYTES);
+    for (const [number, hash] of patch.chunks)
+      digest ^= sumOf(this.#files.chunk(hash) ?? Buffer.alloc(0), number * FILE_CHUNK_BYTES);
+    return digest;
   }
 
   /** @param sweeps - also those that were sent for a file, and never used */

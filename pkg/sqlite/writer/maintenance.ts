@@ -7,6 +7,7 @@ import { type Connection, selectColumn } from "../file/connection.js";
 import type { CommandBody } from "../format/command.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { classify } from "../sql/classify.js";
+import { FILE_TABLE_PREFIX } from "../sql/local-state.js";
 import { quoteName } from "../sql/tokens.js";
 
 /** As in SQLite, statistics are stale once a table has grown or shrunk by this factor. */
@@ -75,6 +76,11 @@ export function optimize(connection: Connection): boolean {
 
 /** Other connections load statistics only when the schema has changed. */
 export function publishStatistics(connection: Connection): void {
+  // FS-8: the samples of these tables have the names of files, and the hashes of their content.
+  if (describeObject(connection, "table_info", "sqlite_stat4").length > 0)
+    connection.exec(`PRAGMA main.secure_delete = ON;
+      DELETE FROM main.sqlite_stat4 WHERE tbl GLOB '${FILE_TABLE_PREFIX}*';
+      PRAGMA main.secure_delete = OFF`);
   connection.exec("CREATE VIEW main._nornic_analyzed AS SELECT 1; DROP VIEW main._nornic_analyzed");
 }
 

@@ -1,4 +1,5 @@
 import type { ErrorCode } from "../../replication/errors.js";
+import { StateMachineError } from "../../replication/ports/state-machine.js";
 import type { Admission } from "../../state-machine/deduplicate.js";
 import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
 import { type ChunkTable, RequestArchive } from "../../state-machine/request-archive.js";
@@ -29,6 +30,8 @@ interface RequestRow {
  */
 export class Requests {
   readonly archive: RequestArchive;
+  /** Set if the archive could not be read. No entry may then be applied. */
+  readonly corruption: StateMachineError | undefined;
   readonly #chunks: ChunkTable;
   readonly #metadata: Metadata;
   readonly #rows = new Map<number, RequestRow>();
@@ -57,7 +60,13 @@ export class Requests {
     const chunks = prepare(
       "SELECT result FROM _nornic_results WHERE end_offset < 0 ORDER BY end_offset DESC",
     );
-    this.archive = new RequestArchive(chunks.pluck().iterate() as Iterable<Buffer>);
+    try {
+      this.archive = new RequestArchive(chunks.pluck().iterate() as Iterable<Buffer>);
+    } catch (error) {
+      if (!(error instanceof StateMachineError)) throw error;
+      this.archive = new RequestArchive();
+      this.corruption = error;
+    }
     const stored = prepare(
       `SELECT log_index AS "index", at_ms AS timestampMs, id AS requestId
        FROM _nornic_requests ORDER BY log_index`,

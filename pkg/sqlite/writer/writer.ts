@@ -91,6 +91,7 @@ export class Writer {
     this.#files = new OpenFiles(deps.file);
     this.#applier = this.#newApplier();
     this.#position = this.#applier.committed;
+    this.#failure = this.#applier.corruption;
   }
 
   /** The id of the open transaction, if its statements bypass the write gate. */
@@ -216,7 +217,7 @@ export class Writer {
     this.#deps.outcomes?.clear(position.index);
     this.#position = position;
     this.#results = [];
-    this.#failure = undefined;
+    this.#failure = this.#applier.corruption;
     return this.status();
   }
 
@@ -260,7 +261,7 @@ export class Writer {
     this.#applier.executor.functions.close();
     this.#applier = this.#newApplier();
     this.#results = this.#results.filter(({ index }) => index <= this.#applier.committed.index);
-    this.#failure = undefined;
+    this.#failure = this.#applier.corruption;
     return error;
   }
 
@@ -269,6 +270,7 @@ export class Writer {
     const { file } = this.#deps;
     const target = temporaryFile(file);
     const applyEntry = (): void => {
+      if (this.#applier.corruption) throw this.#applier.corruption;
       invariant(this.#applier.apply(entry) === undefined, "a file must be installed only once");
       this.#applier.commit();
     };

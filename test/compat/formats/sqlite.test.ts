@@ -419,6 +419,23 @@ it("pins the entries, results, tables and checksums of an application's files", 
     unfinished: command(["files", { ...entry(["c", 7, null]), ...cut(3, 0, false) }]),
   };
   await pin("application-files-14", cuts, ["file_pieces", "file_parts"]);
+
+  replica.apply([log.level(15)]);
+  const content = { ...patched, digest: sumOf(Buffer.from("mello!"), 0).toString(16) };
+  const next = {
+    root: "data",
+    path: "a",
+    base: 7,
+    content,
+    patch: { chunks: [], ranges: [[0, 1]] },
+  };
+  const checked = {
+    patch: command(
+      ["files", { ...entry(), changes: [next], ...cut(4, 0, true) }],
+      Buffer.from("m"),
+    ),
+  };
+  await pin("application-files-15", checked, ["file_pieces", "file_parts"]);
 });
 
 it("pins the entry and the metadata of the served lists, which wait for level 14", () => {

@@ -126,7 +126,7 @@ function importDatabase(log: FileLog, disks: readonly Disk[], id: string): void 
 async function run(seed: number, seen: Set<string>): Promise<void> {
   const random = seededRandom(seed);
   const below = (bound: number) => random.below(bound);
-  const log = new FileLog();
+  const log = new FileLog(14 + (seed % 2));
   const disks = [await new Disk(log, { "data/kept": "" }).lead(), await new Disk(log).follow()];
   const [leader, follower] = disks;
   const writer = new Writer(leader, below);
@@ -147,6 +147,8 @@ async function run(seed: number, seen: Set<string>): Promise<void> {
   }
   const late = await new Disk(log).follow();
   expect([onDisk(late), follower.setAside()], `seed ${seed}`).toEqual([writer.sums, []]);
+  const findings = [await log.scrub(), ...disks.map(({ corruptions }) => corruptions)];
+  expect(findings, `seed ${seed}`).toEqual([[], [], []]);
   for (const name of writer.buffers.keys()) fs.rmSync(leader.at(`data/${name}`));
   await leader.commit();
   // Only a repeated entry can have left a chunk that nothing uses.

@@ -1,14 +1,17 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import path from "node:path";
 import { pathToFileURL } from "node:url";
+import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.js";
 import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
+import { LEDGER, Machine, nextWriter, POLLS } from "../../harness/supervised.js";
+import { until, untilSucceeds } from "../../harness/until.js";
 import { checkUploads, UPLOADS } from "../../harness/uploads.js";
 import { repetition } from "../../support/lane-sampling.js";
 import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { corruptIndex } from "../../support/sqlite/corrupt.js";
 
 const IDLE = `const db = require("better-sqlite3")("app.db"), fs = require("fs");
   db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;
@@ -78,6 +81,42 @@ it("FS-1 takes the union at the first start, and lets an operator publish a foll
   await until("the leader has it", async () => textOf(active, "data/key") === "adopted, rotated");
   expect((await nornicctl(active, "status")).text).toMatch(/files +4, 19 bytes; lag/);
   expect((await nornicctl(idle, "verify")).exit).toBe(0);
+});
+
+it("FS-13 a leader that meets a corrupt chunk hands over, and is repaired without an operator", async () => {
+  const application = `const db = require("better-sqlite3")("data/own.db");
+    db.exec("PRAGMA journal_mode = WAL");
+    process.on("SIGUSR2", () => db.exec("INSERT INTO t VALUES ('later')"));
+    console.log("first", db.prepare("SELECT v FROM t").pluck().get(), process.pid); ${STAY}`;
+  const settings = { NORNICDB_FILES: "data", NORNICDB_SQLITE_FILE: undefined };
+  const environments = await clusterEnvironments("raft", settings);
+  const machines = environments.map((env) => new Machine(env, { "app.cjs": application }));
+  for (const machine of machines) {
+    mkdirSync(machine.at("data"));
+    new Database(machine.at("data/own.db"))
+      .exec("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 'needle' AS v")
+      .close();
+    machine.run(["node", "app.cjs"]);
+  }
+  const runningOn = (among: Machine[]) =>
+    until(
+      "an instance runs",
+      async () => among.find((one) => one.current.printed("first")[0]),
+      POLLS,
+    );
+  const leader = await runningOn(machines);
+  const replica = path.resolve(
+    leader.directory,
+    leader.settings.NORNICDB_DATA_DIR,
+    "sqlite/main.db",
+  );
+  await untilSucceeds("the chunk is checkpointed", async () =>
+    corruptIndex(replica, "_nornic_file_data", "needle"),
+  );
+  process.kill(Number(leader.current.printed("first")[0].split(" ")[1]), "SIGUSR2");
+  await leader.current.prints("replica_repaired");
+  const successor = await runningOn(machines.filter((one) => one !== leader));
+  expect(successor.current.printed("first")[0]).toMatch(/^needle /);
 });
 
 it("restores the files after the loss of the disk, and to an earlier position", async () => {

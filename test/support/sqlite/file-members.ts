@@ -3,9 +3,10 @@
 import fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { FileMember } from "../../../pkg/files/thread/member.js";
 import { LEVEL_FLOOR } from "../../../pkg/replication/ports/format-level.js";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
 import { Entries } from "../../contract/entries.js";
 import { scratchDirectory } from "./cluster.js";
 import { command, Replica } from "./replica.js";
@@ -14,12 +15,21 @@ export class FileLog {
   readonly replica = new Replica();
   entries = new Entries();
   sentBytes = 0;
+  mayBeCorrupt = false;
   /** Runs before each entry is applied, and may throw or wait. */
   beforeSend = (_entry) => {};
 
-  constructor() {
-    onTestFinished(() => this.replica.destroy());
-    this.replica.apply([this.entries.level(LEVEL_FLOOR)]);
+  constructor(level = LEVEL_FLOOR) {
+    onTestFinished(async () => {
+      const findings = await this.scrub().finally(() => this.replica.destroy());
+      // A wrong digest in an entry would make every replica of a cluster count as corrupt.
+      if (!this.mayBeCorrupt) expect(findings).toEqual([]);
+    });
+    this.replica.apply([this.entries.level(level)]);
+  }
+
+  async scrub(): Promise<readonly string[]> {
+    return (await stoppedReplica(this.replica.file).content.check()).other;
   }
 
   run(one) {
@@ -39,6 +49,8 @@ export class Disk {
   member: FileMember | undefined;
   /** Why its instances were ended. */
   readonly failures: string[] = [];
+  /** What it has found corrupt, in the replica or on this disk. */
+  readonly corruptions: string[] = [];
   /** The test's thread is the application, so a suspension only counts. Other tests spawn `writers`. */
   writers = {
     pids: () => (this.isLeader ? [process.pid] : []),
@@ -81,9 +93,11 @@ export class Disk {
       },
       fail: (cause) => this.failures.push(cause),
       restart: () => this.failures.push("restart"),
+      reportCorruption: (finding) => this.corruptions.push(finding),
       async whenReadable() {},
       report() {},
-      log(level, _event, message) {
+      log: (level, event, message) => {
+        if (event === "file_corrupt") this.corruptions.push(message);
         if (level === "error") throw new Error(message);
       },
     };

@@ -1,0 +1,74 @@
+/**
+ * FS-13: a patch verifies only the blocks that it changes, so the files that were patched since the
+ * last start are read whole before an instance can use them.
+ */
+
+import { hasCode } from "../../runtime/node/system-error.js";
+import { type FileContent, nameOf } from "../../sqlite/format/files.js";
+import { FileImage } from "../disk/file-image.js";
+import { ChangedMeanwhile, type Pause, stampOf } from "../disk/read-disk.js";
+import type { MemberDeps } from "./deps.js";
+import { type Place, statPlace } from "./directories.js";
+import { reportMismatch } from "./reconciler.js";
+import { NO_VERSION } from "./record.js";
+
+/** In the record: the index of the log's files at the last check. */
+const CHECKED = "checked";
+
+/**
+ * @param readsDisk - false if the disk is the next cut, and so may be ahead of the log
+ * @returns the files to write again
+ * @throws CorruptFiles
+ */
+export function checkPatchedFiles(
+  deps: MemberDeps,
+  readsDisk: boolean,
+  pause: Pause,
+): Promise<Place[]> {
+  const { directories, record, replica } = deps;
+  return replica.inSnapshot(async () => {
+    const { index } = replica.files.totals();
+    const last = Number(record.state(CHECKED) ?? 0);
+    const corrupt: Place[] = [];
+    // A restore can take the log back to before the last check.
+    for (const row of replica.files.patchedSince(last > index ? 0 : last)) {
+      const at = directories.placeOf(row);
+      const content = replica.files.get(row)?.content;
+      if (at === undefined || content === undefined) continue;
+      // A patch that is computed against a corrupt block would have a wrong digest on every member.
+      if (replica.files.hasUncheckedBlocks(content))
+        for (const _ of replica.files.verify(nameOf(at), content)) {
+          await pause();
+          replica.throwIfClosed();
+        }
+      if (readsDisk && (await forgetIfCorrupt(deps, at, pause))) corrupt.push(at);
+    }
+    record.atOnce(() => record.setState(CHECKED, String(index)));
+    return corrupt;
+  });
+}
+
+/** A file with another stamp may have been edited, and is read by the comparison with the log. */
+async function forgetIfCorrupt(deps: MemberDeps, at: Place, pause: Pause): Promise<boolean> {
+  const recorded = deps.record.get(at);
+  if (recorded?.content?.digest === undefined) return false;
+  const hasStamp = (): boolean => stampOf(at.file, statPlace(at)).text === recorded.stamp;
+  try {
+    if (!hasStamp() || (await hasContent(at, recorded.content, pause)) || !hasStamp()) return false;
+  } catch (error) {
+    // The comparison reports a file that is inaccessible. One with a bad sector is replaced.
+    if (!(error instanceof ChangedMeanwhile || Object(error).syscall)) throw error;
+    if (!hasCode(error, "EIO")) return false;
+  }
+  reportMismatch(deps, at);
+  // With an earlier index, so that it never counts as an edit of the log's version.
+  deps.record.set(at, { ...recorded, index: recorded.index - 1, content: NO_VERSION });
+  return true;
+}
+
+function hasContent({ file }: Place, content: FileContent, pause: Pause): Promise<boolean> {
+  return FileImage.use(
+    file,
+    async (image) => image.size === content.size && image.beginsWith(content, pause),
+  );
+}
