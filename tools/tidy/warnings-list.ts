@@ -15,7 +15,7 @@ const KEPT = "The replaced data is kept, and the warning says where.";
 const MODE = "The writes were unacknowledged or beyond the sync mode's promise, and are kept.";
 const RESOURCES = "A lack of resources delays or fails requests, and changes no result.";
 const CLOCK = "Leases use monotonic clocks, and conflicts that a clock decides are listed.";
-const WRONG_FILE = "A cluster refuses the writes to another database, and to the guard file.";
+const WRONG_FILE = "A cluster refuses the writes to another database, and to the guard.";
 const SUPERVISED = "The supervisor restarts or moves the application; its commits are in the log.";
 const ALIAS = "The value takes effect under its proper name.";
 const EXAMINED = "It describes what doctor could examine, and changes nothing.";
@@ -323,6 +323,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   'report("hrana.addr"': UNUSED,
   "hrana.addr has no effect": UNUSED,
   "sqlite_file has no effect": UNUSED,
+  "files has no effect": "The user set it for nornicd, which has no application, or under run.",
   "cluster.release_id has no effect": UNUSED,
   "${unsupported.snapshotSettings}": UNUSED,
   "has no effect: ${reason}": UNUSED,
@@ -347,12 +348,11 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
-const GUARD = "A job without the preload that copies the named database saves the guard file.";
+const GUARD = "A job that archives only the named database, as with tar, saves the guard.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   // An application's files
-  "files has no effect": "Without run, a failover loses the listed files too.",
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
 };

@@ -13,6 +13,7 @@ import {
   renderProblems,
 } from "../../config/index.js";
 import { reloadConfig } from "../../config/load.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { DEFAULT_LIMITS, type ReplicationLimits } from "../../replication/limits.js";
 import { OptionChecker, type OptionRules } from "../../replication/options/checker.js";
 import {
@@ -26,6 +27,7 @@ import {
 } from "../../replication/options/rules.js";
 import { type Logger, silentLogger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
 import { warningLogger } from "../../runtime/node/warning-logger.js";
+import { FILES_VARIABLE } from "../../runtime/node/writer-mark.js";
 import { configForKind } from "../kinds/check-kind.js";
 import type { StateKind } from "../kinds/state-kind.js";
 import type { CreateReplicatorOptions } from "../replicator-options.js";
@@ -60,6 +62,11 @@ export interface NodeArguments
     CreateReplicatorOptions,
     Partial<LoadedConfig> {
   readonly logger: Logger;
+}
+
+interface Sources extends NodeArguments {
+  /** The caller replicates the setting `files`, or refuses it. */
+  readonly takesFiles?: boolean;
 }
 
 const isConfig = (value: unknown): value is Config => "logKeeping" in Object(value);
@@ -195,16 +202,30 @@ export type NodeConfig = Pick<LoadedConfig, "config"> & Partial<LoadedConfig>;
  * Loads the configuration and reports its warnings.
  * @throws ConfigError with every invalid setting
  */
-export function loadSources(given: NodeArguments): NodeConfig {
+export function loadSources(given: Sources): NodeConfig {
   const loaded = given.config
     ? override(given.config, given)
     : loadSettings({ env: given.env ?? {}, overrides: overridesOf(given) });
+  if (!given.takesFiles) refuseListedFiles(loaded.config);
   checkVolatileData(loaded, given.logger);
   if (!reportsWarnings(given)) return loaded;
   for (const problem of loaded.warnings ?? [])
     given.logger.log("warn", "configuration_doubtful", renderProblems([problem]));
   warnOfUnused(loaded, /^log\./, "the library logs to its option `logger`", given);
   return loaded;
+}
+
+/** Under `run`, the program inherits the setting of the node that replicates its files. */
+function refuseListedFiles({ files }: Config): void {
+  if (files === undefined || process.env[FILES_VARIABLE]) return;
+  throw new ReplicationError(
+    "INVALID",
+    "NORNICDB_FILES cannot be used with a node that the program opens itself, because that node replicates no files",
+    {
+      field: "NORNICDB_FILES",
+      hint: "start the program with nornic-replication run; or remove the setting, and keep the files in the database or in shared storage",
+    },
+  );
 }
 
 /** A deployment usually replaces the working directory, and Next.js runs inside its build output. */
@@ -259,7 +280,7 @@ export function warnOfUnused(
  * @throws ConfigError with every invalid setting
  * @throws ReplicationError `INVALID` if `kind` does not support the mode
  */
-export function toConfig(given: NodeArguments, kind?: StateKind): Config {
+export function toConfig(given: Sources, kind?: StateKind): Config {
   const loaded = loadSources(given);
   const config = kind ? configForKind(kind, loaded.config) : loaded.config;
   const reason = "only openGraph and nornicd serve and authenticate clients";

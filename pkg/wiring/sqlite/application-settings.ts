@@ -44,7 +44,7 @@ export function applicationSettings(
   const { NORNICDB_LOG_LEVEL: _level, ...others } = env;
   const sources = { env: others, settings: { data_dir: dataDir }, logger: collector };
   const from = sqliteFile && fromStartDirectory(sqliteFile);
-  const config = forNode(toConfig(sources, SQLITE_KIND));
+  const config = forNode(toConfig({ ...sources, takesFiles: true }, SQLITE_KIND));
   return {
     config,
     files: fileSettings(loaded, config, from),
