@@ -37,10 +37,10 @@ await db.execute("REPLACE INTO people VALUES (?)", ["Ada"]);
 console.log(JSON.stringify(await db.query("SELECT name FROM people")));
 await db.close();
 `;
-/** An application that knows nothing of this package. Its path holds a guard file if it is replicated. */
+/** An application that knows nothing of this package. Its path holds a guard if it is replicated. */
 const UNMODIFIED = `const db = new Database("preloaded.db");
 db.exec("CREATE TABLE IF NOT EXISTS people (name UNIQUE); REPLACE INTO people VALUES ('Ada')");
-console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.readFileSync(fs.openSync("preloaded.db"), "utf8").includes("nornicctl sqlite"));
+console.log(db.prepare("SELECT name FROM people").pluck().get(), fs.readFileSync("preloaded.db/README", "utf8").includes("nornicctl sqlite"));
 `;
 const PRELOADED = {
   "preloaded.mjs": `import fs from "node:fs";\nimport Database from "better-sqlite3";\n${UNMODIFIED}`,

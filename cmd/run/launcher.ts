@@ -1,4 +1,4 @@
-import { existsSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { FILES } from "../../pkg/data-dir/layout.js";
 import { pathDefectIn, stateProblemsOf } from "../../pkg/replication/client/state-problems.js";
@@ -99,7 +99,8 @@ export class CommandLauncher implements Launcher {
     const cause = pathDefectIn(stateProblemsOf(this.#deps.hosted.node.replicator))?.cause;
     if (cause === undefined) return undefined;
     const file = this.#file ?? "";
-    const isDeleted = !existsSync(file) || !statSync(file, { throwIfNoEntry: false })?.size;
+    const stats = existsSync(file) ? statSync(file, { throwIfNoEntry: false }) : undefined;
+    const isDeleted = !(stats?.isDirectory() ? readdirSync(file).length : stats?.size);
     return { cause, isOfMember: this.#hadDefect || isDeleted };
   }
 

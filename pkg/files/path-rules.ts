@@ -86,7 +86,7 @@ export class PathRules {
       ...settings.ownPaths.map(resolve).map(tree),
       ...database.map(
         (one) =>
-          `${literal(one)}(?:-wal|-shm|-journal|\\.(?:original|guard|adopted|nornic|restoring)\\b.*)?$`,
+          `${literal(one)}(?:-wal|-shm|-journal|${SEP}.*|\\.(?:original|guard|adopted|nornic|restoring)\\b.*)?$`,
       ),
     ];
     const below = (prefix: string, name: string): string => `${prefix}(?:.*${SEP})?${name}`;

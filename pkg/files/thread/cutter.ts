@@ -188,7 +188,9 @@ export class Cutter {
         if (limit !== undefined) throw new Error(limitText(limit));
         cut.readings.set(file, await this.reader.read(at, stats, attempt));
       } catch (error) {
-        const isOfCut = [Superseded, LostDirectory, Unloggable, CorruptFiles].some((one) => error instanceof one);
+        const isOfCut = [Superseded, LostDirectory, Unloggable, CorruptFiles].some(
+          (one) => error instanceof one,
+        );
         if (isOfCut || isDiskRefusal(error) || this.#sending.signal.aborted) throw error;
         const blank = this.reader.blank(at, stats);
         const failed = { ...blank, kind: "failed", error: error as Error } as const;

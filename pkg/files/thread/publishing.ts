@@ -1,12 +1,12 @@
 /** While the disk is the application's: takes cuts for those who wait, and after any change. */
 
-import { CorruptFiles } from "../../sqlite/file/file-tables.js";
 import { invariant } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
 import { ReplicationError } from "../../replication/errors.js";
 import { type Cancel, delay } from "../../runtime/index.js";
 import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.js";
+import { CorruptFiles } from "../../sqlite/file/file-tables.js";
 import { isRegular, nameOf } from "../../sqlite/format/files.js";
 import type { Cut } from "../core/cut.js";
 import { FileImage } from "../disk/file-image.js";
@@ -208,7 +208,9 @@ export class Publishing {
         for (const { done } of served) done.resolve();
       } catch (error) {
         if (this.#failure !== undefined) break;
-        const isFinal = [Unloggable, LostDirectory, CorruptFiles].some((one) => error instanceof one);
+        const isFinal = [Unloggable, LostDirectory, CorruptFiles].some(
+          (one) => error instanceof one,
+        );
         if (isFinal) this.#fail(error as Error);
         else if (error instanceof Superseded) {
           this.#waiters.unshift(...served);

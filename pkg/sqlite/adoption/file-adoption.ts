@@ -54,6 +54,7 @@ export class FileAdoption extends Adoption {
       hasBackup: deps.hasBackup === true,
       logger,
       hasTables: () => this.#hasTables,
+      level: () => machine.format().level,
     });
   }
 
@@ -122,6 +123,7 @@ export class FileAdoption extends Adoption {
     const { machine } = this.deps;
     const { isClosed, listeners } = machine.feed;
     if (this.#guard.isSettled || isClosed) return void listeners.delete(this.#onApplied);
+    if (this.#guard.isCurrent) return;
     if (machine.replacing !== undefined) return void machine.replacing.then(this.#onApplied);
     if (this.#hasTables && !this.#guard.mayGuard) return;
     try {
@@ -154,11 +156,20 @@ export class FileAdoption extends Adoption {
       const isUnknown = found.kind === "file" && this.#guard.defectOf(found) !== undefined;
       if (isUnknown && mayAccept && (await this.#isCovered(found.stamp)))
         this.#guard.accept(found.stamp);
+      if (found.kind === "guard" && this.#guard.mayGuard) await this.#dropTemplates(found.strays);
     } finally {
       await this.#dropCopy();
     }
     this.#hasTables ||= !(await this.deps.read(isAdoptable));
     this.#guard.update();
+  }
+
+  /** `[ -f app.db ] || cp template.db app.db` copies the adopted file into the guard at each start. */
+  async #dropTemplates(strays: readonly string[]): Promise<void> {
+    for (const stray of strays) {
+      const identity = await this.identify(stray).catch(() => undefined);
+      if (identity !== undefined && !(await this.differs(identity))) await removeDatabase(stray);
+    }
   }
 
   /** AF-3: whether the database has the file's content. While it has no table, it adopts the file. */
@@ -181,7 +192,7 @@ export class FileAdoption extends Adoption {
     return true;
   }
 
-  /** The step that has created the file will find the guard file at the next start. */
+  /** The step that has created the file will find the guard at the next start. */
   #reportCreation(): void {
     const text = `[sqlite] ${createdPastPreload(this.#file)}: ${EXPORT_RECIPE}`;
     this.deps.logger.log("warn", "sqlite_file_created", text);
@@ -214,7 +225,7 @@ export class FileAdoption extends Adoption {
     }
   }
 
-  /** AF-2: without a guard file, a cluster that loses its disks would adopt the stale file again. */
+  /** AF-2: without a guard, a cluster that loses its disks would adopt the stale file again. */
   #whyUnguardable(check: (file: string) => void): string | undefined {
     try {
       if (!this.deps.definition.isTrial) check(this.#file);
@@ -223,7 +234,7 @@ export class FileAdoption extends Adoption {
       const remedy = hasCode(error, "EBUSY")
         ? "mount the directory that holds it, instead of the single file"
         : "make its directory writable, or copy it to a volume";
-      return `${this.#file} was not adopted, because it cannot become a guard file (${messageOf(error)}): ${remedy}`;
+      return `${this.#file} was not adopted, because it cannot become a guard (${messageOf(error)}): ${remedy}`;
     }
   }
 

@@ -13,7 +13,7 @@ export interface SourceReport {
   readonly header?: string | undefined;
   /** Those of the adopted file, as far as the member knows them. */
   readonly attributes?: FileAttributes | undefined;
-  /** The path of a guard file, or of the marker of an adoption by 0.7.0; null if there is none. */
+  /** The path of a guard, or of the marker of an adoption by 0.7.0; null if there is none. */
   readonly marker: string | null;
 }
 
@@ -30,7 +30,7 @@ export function agreeOnSource(reports: SourceReports): Agreement {
   const members = [...reports.keys()].sort();
   const marked = members.find((name) => reports.get(name)?.marker);
   if (marked !== undefined) {
-    const reason = `the cluster has no data, but ${reports.get(marked)?.marker} on ${marked} shows that the database was replicated before: correct NORNICDB_DATA_DIR or restore a backup. To start without that data, delete that file on every member`;
+    const reason = `the cluster has no data, but ${reports.get(marked)?.marker} on ${marked} shows that the database was replicated before: correct NORNICDB_DATA_DIR or restore a backup. To start without that data, delete that path on every member`;
     return { kind: "refused", reason };
   }
   const silent = members.filter((name) => reports.get(name) === null);

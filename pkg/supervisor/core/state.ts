@@ -83,7 +83,7 @@ export interface NodeView {
   readonly nodeId: string;
   readonly term: number;
   readonly leaderId: string | null;
-  /** It is a healthy voter or standby whose guard file is intact, and automatic failover is enabled. */
+  /** It is a healthy voter or standby whose guard is intact, and automatic failover is enabled. */
   readonly mayLead: boolean;
 }
 

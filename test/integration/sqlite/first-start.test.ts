@@ -176,7 +176,10 @@ it("adopts the header of a file without tables, and takes a changed header for a
   const change = (sql: string) => new Database(app.at("app.db")).exec(sql).close();
   change("PRAGMA user_version = 7; PRAGMA application_id = -5");
   expect(await app.run({}, header)).toEqual({ exit: 0, out: "7,-5\n", err: "" });
-  const putBack = () => fs.copyFileSync(app.at("app.db.original"), app.at("app.db"));
+  const putBack = () => {
+    fs.rmSync(app.at("app.db"), { recursive: true });
+    fs.copyFileSync(app.at("app.db.original"), app.at("app.db"));
+  };
   putBack();
   expect(await app.run({}, header)).toMatchObject({ exit: 0, out: "7,-5\n" });
   putBack();
@@ -195,7 +198,7 @@ it("run reports the guard file, a missing backup, and a file that the command ha
   await member.prints("rows migrated");
   await member.prints("sqlite_file_guarded");
   expect(member.output.err).toMatch(/sqlite_file_created.*every later start fails.*sqlite export/);
-  expect(member.output.err).toMatch(/now a guard file.*app\.db\.original.*NORNICDB_BACKUP_URL/);
+  expect(member.output.err).toMatch(/now a guard.*app\.db\.original.*NORNICDB_BACKUP_URL/);
   for (const name of ["status", "doctor"]) {
     const { out } = await ctl(app, {}, name);
     expect(out).toContain("no backup is configured");

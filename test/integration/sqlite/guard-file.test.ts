@@ -1,3 +1,4 @@
+import { execFileSync, spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
@@ -21,7 +22,8 @@ const WRITE = `${OPEN} db.exec("INSERT INTO t VALUES ('new')"); ${PRINT}`;
 const REOPEN = `require("better-sqlite3")("app.db") && "ok"`;
 
 const isGuard = (file: string) =>
-  fs.readFileSync(file, "utf8").startsWith("This is not a database");
+  fs.statSync(file).isDirectory() &&
+  fs.readFileSync(`${file}/README`, "utf8").startsWith("This is not a database");
 const failsWith = (text: RegExp) => ({ exit: 1, err: expect.stringMatching(text) });
 
 it.each([
@@ -40,7 +42,7 @@ it.each([
       "node",
     ]);
   expect(await app.run(env)).toEqual({ exit: 0, out, err: "" });
-  expect(fs.readFileSync(app.at("app.db"), "utf8")).toMatch(
+  expect(fs.readFileSync(app.at("app.db/README"), "utf8")).toMatch(
     /history: "\w+"\n.*node"\n[\s\S]*sqlite leave/,
   );
   expect(
@@ -49,18 +51,19 @@ it.each([
       : undefined,
   ).toEqual(original);
 
-  expect(await app.run(env, ["app.cjs"])).toMatchObject(failsWith(/SQLITE_NOTADB/));
+  expect(spawnSync("cp", [app.at("app.db"), app.at("nightly.db")]).status).toBe(1);
+  expect(await app.run(env, ["app.cjs"])).toMatchObject(failsWith(/SQLITE_CANTOPEN/));
   expect(await app.run({ NORNICDB_SQLITE_FILE: undefined })).toMatchObject(
     failsWith(/NORNICDB_SQLITE_FILE is not set/),
   );
   const mistyped = { NORNICDB_DATA_DIR: "other", NORNICDB_SQLITE_FILE: "typo.db" };
-  expect(await app.run(mistyped)).toMatchObject(failsWith(/SQLITE_NOTADB/));
+  expect(await app.run(mistyped)).toMatchObject(failsWith(/SQLITE_CANTOPEN/));
   expect(await print({ NORNICDB_DATA_DIR: "lost" })).toMatchObject(
     failsWith(/was replicated before/),
   );
 
   // A script without the preload deletes the file, and creates its own.
-  fs.rmSync(app.at("app.db"));
+  fs.rmSync(app.at("app.db"), { recursive: true });
   expect(await app.run(env, ["app.cjs"])).toMatchObject({ exit: 0 });
   expect(await doctor()).toMatchObject({
     exit: 2,
@@ -79,11 +82,18 @@ it("GF-2 notices a restore button and a deletion while the node runs", async () 
   const port = await freePorts(1);
   const shell = await shellOf(app, { NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` });
   const health = async () => (await fetch(`http://127.0.0.1:${port}/health`)).text();
-  const guard = fs.readFileSync(app.at("app.db"));
+  fs.cpSync(app.at("app.db"), app.at("guard"), { recursive: true });
   await shell.evaluate(`db.backup("copy.db")`);
   expect(await health()).not.toContain("sqlite_file_replaced");
   for (const [change, message] of [
-    [() => fs.renameSync(app.at("copy.db"), app.at("app.db")), "has written or replaced it"],
+    [() => execFileSync("cp", [app.at("copy.db"), app.at("app.db")]), "has copied or moved it"],
+    [
+      () => {
+        fs.rmSync(app.at("app.db"), { recursive: true });
+        fs.renameSync(app.at("copy.db"), app.at("app.db"));
+      },
+      "has written or replaced it",
+    ],
     [
       () => fs.copyFileSync(app.at("app.db.original"), app.at("app.db")),
       "has written or replaced it",
@@ -100,7 +110,7 @@ it("GF-2 notices a restore button and a deletion while the node runs", async () 
     out: expect.stringMatching(/fail +sqlite_file_replaced/),
   });
   expect(await shell.evaluate("rows()")).toBe("old");
-  fs.writeFileSync(app.at("app.db"), guard);
+  fs.renameSync(app.at("guard"), app.at("app.db"));
   expect(await shell.evaluate(REOPEN)).toBe("ok");
   expect((await shell.stop()).err).not.toContain("is not replicated");
 });
@@ -109,9 +119,14 @@ it("GF-2 accepts a container's original, has the file before the application loo
   const looks = `console.log(require("fs").existsSync("app.db")); ${WRITE}`;
   const app = project({ "app.cjs": looks }, "old");
   await app.run();
+  // `[ -f app.db ] || cp template.db app.db`
+  execFileSync("cp", [app.at("app.db.original"), app.at("app.db")]);
+  expect(await app.run({}, [...PRELOAD, "-e", OPEN])).toMatchObject({ exit: 0, err: "" });
+  expect(fs.readdirSync(app.at("app.db"))).toEqual(["README"]);
+  fs.rmSync(app.at("app.db"), { recursive: true });
   fs.renameSync(app.at("app.db.original"), app.at("app.db"));
   expect(await app.run()).toEqual({ exit: 0, out: "true\nrows old,new,new\n", err: "" });
-  fs.rmSync(app.at("app.db"));
+  fs.rmSync(app.at("app.db"), { recursive: true });
   expect(await app.run()).toEqual({ exit: 0, out: "true\nrows old,new,new,new\n", err: "" });
   expect(isGuard(app.at("app.db"))).toBe(true);
   const other = project({ "app.cjs": WRITE });
@@ -131,7 +146,7 @@ it("guards the path on every member, and lets one with an empty disk rejoin", as
   await apps[2].start(envs[2]).prints("rows old");
 });
 
-it("replaces the adoption marker of 0.7.0 with a guard file, and keeps the changed original", async () => {
+it("GF-4 replaces the adoption marker of 0.7.0 with a guard file, and at level 15 with a directory, and keeps the changed original", async () => {
   const app = project({ "shell.cjs": SHELL });
   // The node has adopted `app.db` with the row "old", written `app.db.adopted`, and added "new".
   unpackReleased("2ebc1935", "adopted", app.at("."));
@@ -139,9 +154,13 @@ it("replaces the adoption marker of 0.7.0 with a guard file, and keeps the chang
   const port = await freePorts(1);
   const shell = await shellOf(app, { NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` });
   await shell.prints("sqlite_source_differs");
+  expect(fs.readFileSync(app.at("app.db"), "utf8")).toMatch(/^This is not a database/);
   const finish = [NORNICCTL, "--endpoint", `http://127.0.0.1:${port}`, "upgrade", "finish"];
   expect(await app.run({}, finish)).toMatchObject({ exit: 0 });
-  await until("the guard file exists", () => isGuard(app.at("app.db")));
+  await until(
+    "the guard is a directory",
+    () => fs.existsSync(app.at("app.db/README")) && isGuard(app.at("app.db")),
+  );
   expect(fs.existsSync(app.at("app.db.adopted"))).toBe(false);
   expect(fs.readFileSync(app.at("app.db.original"), "latin1")).toContain("stale");
   expect(await shell.evaluate(`${REOPEN} && rows()`)).toBe("old,new");

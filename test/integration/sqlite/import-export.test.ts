@@ -115,7 +115,7 @@ it(
       expect(contentOf(app.at(file))).toEqual(original);
       expect(await sh(`sqlite3 ${file} 'SELECT v FROM t'`)).toBe("meanwhile\nlast\n");
     }
-    await expect(sh(leave, {})).rejects.toThrow(/is not a guard file/);
+    await expect(sh(leave, {})).rejects.toThrow(/is not a guard/);
   },
 );
 

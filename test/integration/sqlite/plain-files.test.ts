@@ -55,15 +55,16 @@ it.each([
     fs.chmodSync(file, mode);
   }
   await app.run();
-  expect(fs.statSync(file).mode & 0o777).toBe(mode);
+  expect(fs.statSync(`${file}/README`).mode & 0o777).toBe(mode);
   if (missing === "the original") fs.rmSync(`${file}.original`);
   if (missing === "the record") {
-    const text = fs.readFileSync(file, "utf8");
+    const text = fs.readFileSync(`${file}/README`, "utf8");
+    fs.rmSync(file, { recursive: true });
     fs.writeFileSync(file, text.replace(/^(permissions|journal mode): .*\n/gm, ""));
     fs.chmodSync(file, 0o644);
   }
   expect(await app.run({}, [NORNICCTL, "sqlite", "leave"])).toMatchObject({ exit: 0 });
-  expect(fs.readdirSync(app.at(".")).filter((name) => /leaving|db-/.test(name))).toEqual([]);
+  expect(fs.readdirSync(app.at(".")).filter((name) => /leaving|db-|guard/.test(name))).toEqual([]);
   expect([fs.statSync(file).mode & 0o777, select(file, "PRAGMA journal_mode")]).toEqual([
     mode,
     journal,
@@ -87,7 +88,7 @@ it("import explains a file that is no complete database, and lists the one that 
   for (const [name, advice] of Object.entries({
     "dump.sql": /not a SQLite database[\s\S]*sqlite3 new.db < DUMP/,
     "dump.gz": /is compressed[\s\S]*gunzip/,
-    "app.db": /is a guard file[\s\S]*sqlite export/,
+    "app.db": /is a guard[\s\S]*sqlite export/,
     "without-wal.db": /-wal file that was not copied/,
   })) {
     expect(await load(name)).toMatchObject({ exit: 1, err: expect.stringMatching(advice) });

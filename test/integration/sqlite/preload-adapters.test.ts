@@ -26,7 +26,7 @@ function testAdapter(driver: string) {
       expect(JSON.parse((await preloaded(CASES, driver, "same", file)).stdout)).toEqual(expected);
     const isDatabase = (name: string) =>
       readFileSync(path.join(cwd, name), "latin1").includes("CREATE TABLE t ");
-    expect([isDatabase("app.db"), isDatabase("other.db")]).toEqual([false, true]);
+    expect([isDatabase("app.db/README"), isDatabase("other.db")]).toEqual([false, true]);
   });
 
   it("refuses by name what cannot be replicated, and changes nothing", async () => {
@@ -83,6 +83,8 @@ describe("node:sqlite", () => {
       console.log(new DatabaseSync("app.db").prepare("SELECT v FROM t").get().v)`;
     const { cwd, preloaded } = application();
     expect((await preloaded("-e", program)).stdout).toBe("7\n");
-    expect(readFileSync(path.join(cwd, "app.db"), "latin1")).not.toContain("CREATE TABLE t ");
+    expect(readFileSync(path.join(cwd, "app.db/README"), "latin1")).not.toContain(
+      "CREATE TABLE t ",
+    );
   });
 });

@@ -52,7 +52,7 @@ it(
     const run = () => app.run({}, ["--require", PRELOAD[1], "app.cjs"]);
     for (const n of [1, 2])
       expect(await run()).toEqual({ exit: 0, out: `null { n: ${n} }\n`, err: "" });
-    fs.rmSync(app.at("app.db"));
+    fs.rmSync(app.at("app.db"), { recursive: true });
     new Database(app.at("app.db")).exec("CREATE TABLE t (v)").close();
     expect((await run()).err).toContain("is not the replicated database");
   },
@@ -82,7 +82,7 @@ it("AF-2 adopts no file that cannot become a guard file", async () => {
   fs.symlinkSync(name, app.at("app.db"));
   expect(await app.run({ NORNICDB_SQLITE_FILE: name, NORNICDB_DATA_DIR: "d" })).toMatchObject({
     exit: 1,
-    err: expect.stringMatching(/was not adopted.*guard file.*writable/),
+    err: expect.stringMatching(/was not adopted.*guard.*writable/),
   });
   fs.rmSync(app.at("app.db"));
   expect(await app.run()).toEqual({ exit: 0, out: "rows \n", err: "" });

@@ -101,7 +101,7 @@ it("RN-11 a move outlasts the timeout of an admin command", repetition(), async 
 
 it("RN-10 a member without its guard file gives up the leadership, and is refused as a successor", async () => {
   const [former, ...others] = await deploy("raft");
-  rmSync(former.at("app.db"));
+  rmSync(former.at("app.db"), { recursive: true });
   expect(await former.passes("/serving")).toBe(false);
   const [leader] = await servingFirst(others);
   const isKnown = async () => (await leader.ctl("status")).includes(`(reported by ${former.id})`);

@@ -186,13 +186,13 @@ it.each(["current", "outdated"])(
     const named = { NORNICDB_SQLITE_FILE: "data/app.db", NORNICDB_FILES: "data" };
     const machine = new Machine({ ...named }, FILES);
     expect(await machine.run(add("a")).exited).toBe(0);
-    const guard = readFileSync(machine.at("data/app.db"), "utf8");
+    const guard = readFileSync(machine.at("data/app.db/README"), "utf8");
     Object.assign(machine.settings, UNNAMED);
     expect(await machine.run(add("b")).exited).toBe(78);
     const [, dataDir] = /nornicctl sqlite leave --data-dir (\S+)/.exec(machine.current.err);
     Object.assign(machine.settings, { NORNICDB_DATA_DIR: dataDir });
     if (copy === "outdated") {
-      rmSync(machine.at("data/app.db"));
+      rmSync(machine.at("data/app.db"), { recursive: true });
       await machine.run(add("b")).prints("the log has a named database");
       await machine.current.signal("SIGTERM");
     }

@@ -53,7 +53,7 @@ it("RN-5 ends with a command that succeeds, and gives an installer the file that
   expect(await machine.run(["node", "app.cjs"]).exited).toBe(0);
   expect(machine.current.lines).toEqual(["true template,start"]);
   // As on a member that has the data, and has never run the application.
-  rmSync(machine.at("app.db"));
+  rmSync(machine.at("app.db"), { recursive: true });
   expect(await machine.run(["node", "app.cjs"]).exited).toBe(0);
   expect(machine.current.lines).toEqual(["false template,start,start"]);
 });

@@ -4,7 +4,13 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { examinePath, placeGuard, removeKeptJournals } from "./guard-file.js";
+import {
+  encloseGuard,
+  examinePath,
+  placeGuard,
+  removeKeptJournals,
+  replaceGuardBy,
+} from "./guard-file.js";
 
 const GUARD = { history: "h", dataDir: '/a "quoted"\ndirectory' };
 
@@ -92,4 +98,48 @@ it("GF-1 overwrites no earlier original, and fails SQLite's backup too", async (
   const db = new Database(file);
   await expect(db.backup(`${file}.copy`)).rejects.toThrow(/not a database/);
   db.close();
+});
+
+it("GF-4 a crash at any step of the conversion leaves a guard, which the next start completes", () => {
+  const forms = new Set<string>();
+  for (let changes = 0, hasCrashed = true; hasCrashed; changes += 1) {
+    const file = `${scratch()}/app.db`;
+    const guard = placeGuard(file, { ...GUARD, attributes: { mode: 0o640, isWal: true } });
+    hasCrashed = crashesAfter(changes, () => encloseGuard(file), true);
+    expect(examinePath(file)).toMatchObject({ kind: "guard", guard });
+    forms.add(examinePath(file).form);
+    encloseGuard(file);
+    expect(examinePath(file)).toEqual({ kind: "guard", guard, form: "directory", strays: [] });
+    expect(fs.readdirSync(path.dirname(file))).toEqual(["app.db"]);
+    expect(fs.statSync(file).mode & 0o777).toBe(0o750);
+    expect(() => fs.copyFileSync(file, `${file}.copy`)).toThrow();
+    expect(() => new Database(file)).toThrow(/unable to open/);
+  }
+  expect([...forms]).toEqual(["file", "staged", "directory"]);
+});
+
+it("GF-4 a crash at any step of leaving leaves the guard or the plain file", () => {
+  const kinds = new Set<string>();
+  for (let changes = 0, hasCrashed = true; hasCrashed; changes += 1) {
+    const file = `${scratch()}/app.db`;
+    placeGuard(file, GUARD);
+    encloseGuard(file);
+    fs.writeFileSync(`${file}.plain`, "plain");
+    hasCrashed = crashesAfter(changes, () => replaceGuardBy(file, `${file}.plain`), true);
+    kinds.add(examinePath(file).kind);
+    if (examinePath(file).kind === "guard") replaceGuardBy(file, `${file}.plain`);
+    expect(fs.readFileSync(file, "utf8")).toBe("plain");
+  }
+  expect([...kinds]).toEqual(["guard", "file"]);
+});
+
+it("GF-4 renews a guard directory, also after an application has changed its mode", () => {
+  const file = `${scratch()}/app.db`;
+  fs.mkdirSync(file);
+  placeGuard(file, GUARD);
+  encloseGuard(file);
+  fs.chmodSync(file, 0o600);
+  placeGuard(file, { ...GUARD, history: "next" });
+  expect(examinePath(file)).toMatchObject({ form: "directory", guard: { history: "next" } });
+  expect(fs.statSync(file).mode & 0o777).toBe(0o700);
 });

@@ -1,10 +1,11 @@
 /**
- * The file at an application's path once its database is replicated. It is plain text, so that every
- * program without the preload fails with `SQLITE_NOTADB`, including SQLite's backup.
+ * The guard at an application's path once its database is replicated: a directory with a text file,
+ * so that `cp` and every program without the preload fail. Below format level 15 it is that text
+ * file alone, on which SQLite fails with `SQLITE_NOTADB`.
  */
 
 import * as fs from "node:fs";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.js";
 import { hasCode, systemError } from "../../../runtime/node/system-error.js";
@@ -17,13 +18,19 @@ import {
   setAccess,
 } from "./file-attributes.js";
 
-/** The first line and the fields are a format. */
+/** 0.10.0 does not recognize a guard directory. */
+export const GUARD_DIRECTORY_LEVEL = 15;
+
+/** The name in the directory, the first line and the fields are a format. */
+const TEXT_NAME = "README";
 const FIRST_LINE = "This is not a database: nornic-replication replicates the one that was here.\n";
 const BYTES_MAX = 16 * 1024;
 /** The size of a SQLite file is a multiple of this. */
 const PAGE_BYTES_MIN = 512;
 const JOURNALS = ["-wal", "-journal"];
 const OWNER_READS = 0o400;
+const OWNER_ALL = 0o700;
+const ALL_READ = 0o444;
 const STICKY = 0o1000;
 
 export interface Guard {
@@ -36,58 +43,172 @@ export interface Guard {
   readonly attributes?: FileAttributes | undefined;
 }
 
+interface FoundGuard {
+  readonly kind: "guard";
+  readonly guard: Guard;
+  /** `staged`: the directory is beside the path, between two renames. */
+  readonly form: "file" | "directory" | "staged";
+  /** What `cp` or `mv` has put into the directory, although it was meant to replace the database. */
+  readonly strays: readonly string[];
+}
+
 export type PathContent =
-  /** Also a file of 0 bytes, which any open creates. */
+  /** Also a file of 0 bytes, which any open creates, and an empty directory. */
   | { readonly kind: "nothing" }
-  | { readonly kind: "guard"; readonly guard: Guard }
+  | FoundGuard
   /** `stamp` changes with every write. */
   | { readonly kind: "file"; readonly stamp: string };
 
+/** No rename exchanges a file and a directory, so the guard has this name while the path is vacant. */
+const stagedOf = (file: string): string => `${file}.guard`;
+
 /** Reads no database, because closing a descriptor would release this process's locks on it. */
 export function examinePath(file: string): PathContent {
+  const found = examine(file);
+  if (found.kind !== "nothing") return found;
+  const staged = examine(stagedOf(canonicalPath(file)));
+  if (staged.kind === "guard" && staged.form === "directory") return { ...staged, form: "staged" };
+  // Another process may have completed its rename.
+  return examine(file);
+}
+
+function examine(file: string): PathContent {
   const stats = statOf(file);
-  if (stats === undefined || stats.size === 0) return { kind: "nothing" };
-  const guard = readGuard(file, stats);
-  if (guard !== undefined) return { kind: "guard", guard };
+  if (stats === undefined) return { kind: "nothing" };
+  const isDirectory = stats.isDirectory();
+  try {
+    // An application may give its database a mode such as 0600, which closes a directory.
+    if (isDirectory && (stats.mode & OWNER_ALL) !== OWNER_ALL && hasText(file))
+      setAccess(file, directoryMode(stats.mode), undefined);
+    const guard = readGuard(file, stats);
+    const names = isDirectory ? fs.readdirSync(file) : [];
+    if (guard !== undefined) {
+      const others = names.filter((name) => name !== TEXT_NAME && !name.startsWith("."));
+      const strays = others.map((name) => join(file, name));
+      return { kind: "guard", guard, form: isDirectory ? "directory" : "file", strays };
+    }
+    if ((isDirectory ? names.length : stats.size) === 0) return { kind: "nothing" };
+  } catch (error) {
+    if (!hasCode(error, "ENOENT") && !hasCode(error, "EISDIR")) throw error;
+    // Another process is converting the guard.
+    return examine(file);
+  }
   const journals = JOURNALS.map((suffix) => statOf(canonicalPath(file) + suffix));
   const parts = [stats, ...journals].map((one) => one?.size && [one.ino, one.size, one.mtimeMs]);
   return { kind: "file", stamp: parts.map((part) => part || "").join() };
 }
 
+const hasText = (directory: string): boolean => fs.readdirSync(directory).includes(TEXT_NAME);
+
 export function readGuard(file: string, stats: fs.Stats): Guard | undefined {
-  const mayBeGuard = stats.isFile() && stats.size <= BYTES_MAX && stats.size % PAGE_BYTES_MIN > 0;
-  return mayBeGuard ? parseGuard(fs.readFileSync(file, "utf8")) : undefined;
+  const text = stats.isDirectory() ? join(file, TEXT_NAME) : file;
+  const found = text === file ? stats : statOf(text);
+  const mayBeGuard = found?.isFile() && found.size <= BYTES_MAX && found.size % PAGE_BYTES_MIN > 0;
+  return mayBeGuard ? parseGuard(fs.readFileSync(text, "utf8")) : undefined;
 }
 
 /**
- * GF-1: puts a guard file at the path, and keeps a file that is there, with its journal, under a new
- * name. Each step leaves either that file complete at the path, or the guard file.
+ * GF-1: puts a guard file at the path, or renews the guard that is there. It keeps any other file,
+ * with its journal, under a new name. Each step leaves either that file complete at the path, or
+ * the guard.
  * @returns the guard that was written
  */
 export function placeGuard(path: string, given: Guard): Guard {
   const file = canonicalPath(path);
   checkNotMounted(file);
   fs.mkdirSync(dirname(file), { recursive: true });
-  const { kind } = examinePath(file);
-  const replaced = statOf(file);
+  const found = examinePath(file);
+  const { kind } = found;
+  if (kind === "guard" && found.form === "staged") encloseGuard(file);
+  if (kind === "nothing" && statOf(file)?.isDirectory()) fs.rmdirSync(file);
+  const replaced = statOf(textFileOf(file));
   const modeHere = (replaced?.mode ?? PRIVATE_MODE) & PERMISSION_BITS;
   const guard = { ...given };
   if (kind === "file")
     Object.assign(guard, { attributes: attributesOf(file), original: keep(file) });
   else if (kind === "nothing") guard.attributes ??= { mode: modeHere, isWal: false };
   const mode = (kind === "nothing" && guard.attributes?.mode) || modeHere;
-  const temporary = `${file}.guard-${process.pid}`;
-  try {
-    fs.writeFileSync(temporary, textOf(guard), { flush: true, mode: PRIVATE_MODE });
-    setAccess(temporary, mode | OWNER_READS, replaced);
-    syncDirectoryNow(dirname(file));
-    fs.renameSync(temporary, file);
-  } finally {
-    fs.rmSync(temporary, { force: true });
-  }
+  // Members that share the path may convert the guard at any moment, so the target is chosen last.
+  writeText(file, guard, { mode, owner: replaced }, () => textFileOf(file));
   removeKeptJournals(file, guard);
   syncDirectoryNow(dirname(file));
   return guard;
+}
+
+/** GF-4: turns a guard file into a guard directory. After each step, `examinePath` finds a guard. */
+export function encloseGuard(path: string): void {
+  const file = canonicalPath(path);
+  const staged = stagedOf(file);
+  const found = examinePath(file);
+  if (found.kind !== "guard") return;
+  try {
+    if (found.form === "file") {
+      checkNotMounted(file);
+      const owner = fs.statSync(file);
+      const mode = owner.mode & PERMISSION_BITS;
+      fs.mkdirSync(staged, { recursive: true, mode: OWNER_ALL });
+      writeText(file, found.guard, { mode, owner }, () => join(staged, TEXT_NAME));
+      setAccess(staged, directoryMode(mode), owner);
+      syncDirectoryNow(staged);
+    }
+    if (found.form !== "directory") {
+      if (statOf(file)?.isFile()) fs.rmSync(file, { force: true });
+      fs.renameSync(staged, file);
+      syncDirectoryNow(dirname(file));
+    }
+  } catch (error) {
+    // A member that shares the path was faster.
+    const now = examinePath(file);
+    if (now.kind !== "guard" || now.form === "file") throw error;
+    if (now.form === "staged" && found.form === "staged") throw error;
+    if (now.form === "staged") encloseGuard(file);
+  }
+  removeStaged(file);
+}
+
+/** GF-4: renames a plain file over the guard. After each step, the path has one of the two. */
+export function replaceGuardBy(file: string, plain: string): void {
+  if (statOf(file)?.isDirectory()) {
+    removeStaged(file);
+    fs.renameSync(file, stagedOf(file));
+  }
+  fs.renameSync(plain, file);
+  syncDirectoryNow(dirname(file));
+  removeStaged(file);
+}
+
+/** It deletes no directory with other content. */
+function removeStaged(file: string): void {
+  const found = examine(stagedOf(file));
+  const isGuard = found.kind === "guard" && found.form === "directory" && found.strays.length === 0;
+  if (isGuard || found.kind === "nothing")
+    fs.rmSync(stagedOf(file), { recursive: true, force: true });
+}
+
+function textFileOf(file: string): string {
+  return statOf(file)?.isDirectory() ? join(file, TEXT_NAME) : file;
+}
+
+/** Whoever may read the file may enter the directory. */
+function directoryMode(mode: number): number {
+  return (mode & PERMISSION_BITS) | ((mode & ALL_READ) >> 2) | OWNER_ALL;
+}
+
+function writeText(
+  file: string,
+  guard: Guard,
+  { mode, owner }: { readonly mode: number; readonly owner: fs.Stats | undefined },
+  target: () => string,
+): void {
+  const temporary = `${file}.guard-${process.pid}`;
+  try {
+    fs.writeFileSync(temporary, textOf(guard), { flush: true, mode: PRIVATE_MODE });
+    setAccess(temporary, mode | OWNER_READS, owner);
+    syncDirectoryNow(dirname(file));
+    fs.renameSync(temporary, target());
+  } finally {
+    fs.rmSync(temporary, { force: true });
+  }
 }
 
 /** Completes `placeGuard`: with the original's WAL file beside it, SQLite could open a guard file. */
@@ -120,7 +241,7 @@ export function checkNotMounted(path: string): void {
   if (isMountPoint(canonicalPath(path))) throw systemError("EBUSY", "it is a mount point");
 }
 
-/** The attributes that the plain file gets back. They allow no access that the guard file denies. */
+/** The attributes that the plain file gets back. They allow no access that the guard denies. */
 export function plainAttributes(path: string): FileAttributes {
   const file = canonicalPath(path);
   const found = examinePath(file);
@@ -128,7 +249,8 @@ export function plainAttributes(path: string): FileAttributes {
   const kept = `${dirname(file)}/${original}`;
   const ofOriginal = original !== undefined && fs.existsSync(kept) ? attributesOf(kept) : undefined;
   const { mode = PRIVATE_MODE, isWal = false } = attributes ?? ofOriginal ?? {};
-  return { mode: mode & (statOf(file)?.mode ?? mode), isWal };
+  const allowed = [file, textFileOf(file)].map((one) => statOf(one)?.mode ?? mode);
+  return { mode: allowed.reduce((both, one) => both & one, mode), isWal };
 }
 
 /** @returns the new name */
@@ -171,7 +293,7 @@ For a plain copy:                  nornicctl sqlite export FILE
 To replace its content:            nornicctl sqlite import FILE
 To put it back here, for good:     nornicctl sqlite leave
 
-While this file exists, an empty data directory does not start a new database.
+While this guard exists, an empty data directory does not start a new database.
 `;
   return Buffer.byteLength(text) % PAGE_BYTES_MIN > 0 ? text : `${text}\n`;
 }

@@ -6,6 +6,7 @@ import type { HealthProblem } from "../../../replication/problem.js";
 import type { Logger } from "../../../runtime/index.js";
 import {
   guardDeleted,
+  guardEntered,
   guardIsForeign,
   guardReplaced,
   noBackup,
@@ -14,7 +15,9 @@ import {
 } from "./defects.js";
 import { type FileAttributes, PRIVATE_MODE } from "./file-attributes.js";
 import {
+  encloseGuard,
   examinePath,
+  GUARD_DIRECTORY_LEVEL,
   type Guard,
   type PathContent,
   placeGuard,
@@ -33,20 +36,24 @@ export interface PathGuardDeps {
   readonly hasBackup: boolean;
   readonly logger: Logger;
   hasTables(): boolean;
+  /** The format level that this node has applied. */
+  level(): number;
 }
 
-/** Keeps a guard file at the application's path, and notices when anything else is there. */
+/** Keeps a guard at the application's path, and notices when anything else is there. */
 export class PathGuard {
   /** The id of the database. */
   history: string | undefined;
   /** Those of the adopted file, for a member that never had it. */
   attributes: FileAttributes | undefined;
   readonly #deps: PathGuardDeps;
-  /** The path has held a guard file since the node started. */
+  /** The path has held a guard since the node started. */
   #wasGuarded = false;
+  /** The format level for which the guard was last written or checked. */
+  #level = 0;
   /** The stamp of a file at the path that has no data which the database lacks. */
   #accepted: string | undefined;
-  /** Why the guard file could not be written. */
+  /** Why the guard could not be written. */
   #failure: string | undefined;
 
   constructor(deps: PathGuardDeps) {
@@ -61,9 +68,14 @@ export class PathGuard {
     return !this.#deps.isTrial;
   }
 
+  /** Nothing but a higher format level can change what belongs at the path. */
+  get isCurrent(): boolean {
+    return (this.#wasGuarded || this.#failure !== undefined) && this.#level === this.#deps.level();
+  }
+
   /** No log entry can change what belongs at the path. */
   get isSettled(): boolean {
-    return this.#wasGuarded || this.#failure !== undefined;
+    return this.isCurrent && this.#level >= GUARD_DIRECTORY_LEVEL;
   }
 
   accept(stamp: string): void {
@@ -74,8 +86,10 @@ export class PathGuard {
   defectOf(found: PathContent): string | undefined {
     const { file, dataDir, isTrial, hasTables } = this.#deps;
     if (found.kind === "nothing") return this.#wasGuarded ? guardDeleted(file) : undefined;
-    if (found.kind === "guard")
-      return this.#isForeign(found.guard) ? guardIsForeign(file, found.guard, dataDir) : undefined;
+    if (found.kind === "guard") {
+      if (this.#isForeign(found.guard)) return guardIsForeign(file, found.guard, dataDir);
+      return found.strays[0] && guardEntered(file, found.strays[0]);
+    }
     if (found.stamp === this.#accepted) return undefined;
     if (!this.#wasGuarded && !hasTables()) return notAdopted(file);
     return isTrial ? trialDiffers(file) : guardReplaced(file);
@@ -84,7 +98,7 @@ export class PathGuard {
   problems(): readonly HealthProblem[] {
     const { file, hasBackup, isTrial } = this.#deps;
     const lacksBackup = this.#wasGuarded && !hasBackup && !isTrial;
-    const unguarded = this.#failure && `${file} cannot become a guard file (${this.#failure})`;
+    const unguarded = this.#failure && `${file} cannot become a guard (${this.#failure})`;
     try {
       return [
         ...problemIf("sqlite_file_replaced", this.defectOf(examinePath(file))),
@@ -100,8 +114,10 @@ export class PathGuard {
   update(): void {
     const { file, hasTables } = this.#deps;
     const found = examinePath(file);
+    const isNewLevel = this.#level !== this.#deps.level();
+    this.#level = this.#deps.level();
     if (this.defectOf(found) !== undefined) return;
-    if (found.kind === "guard") this.#keep(found.guard);
+    if (found.kind === "guard") this.#keep(found.guard, isNewLevel);
     else if (!hasTables()) return;
     else if (this.mayGuard) this.#place({ attributes: this.attributes });
     else createEmptyFile(file);
@@ -114,12 +130,12 @@ export class PathGuard {
     return dataDir !== this.#deps.dataDir || !this.#deps.hasTables();
   }
 
-  #keep(guard: Guard): void {
-    if (this.#wasGuarded) return;
+  #keep(guard: Guard, isNewLevel: boolean): void {
+    const isFirst = !this.#wasGuarded;
     this.#wasGuarded = true;
-    if (!this.mayGuard) return;
+    if (!this.mayGuard || !(isFirst || isNewLevel)) return;
     // Members on one machine may share the path.
-    const isOutdated = guard.history !== this.history || !existsSync(guard.dataDir);
+    const isOutdated = isFirst && (guard.history !== this.history || !existsSync(guard.dataDir));
     if (isOutdated) this.#place(guard);
     else this.#attempt(() => this.#complete(guard));
   }
@@ -139,7 +155,7 @@ export class PathGuard {
       const { original } = guard;
       const kept = original === earlier ? "" : `. The original is kept as ${original}`;
       const advice = hasBackup ? "" : ". There is no backup: set NORNICDB_BACKUP_URL";
-      const text = `[sqlite] ${file} is now a guard file, so a copy of it saves no data${kept}${advice}`;
+      const text = `[sqlite] ${file} is now a guard, and holds no data${kept}${advice}`;
       // The default logger prints only warnings. A restart with a backup needs no attention.
       const isNotable = isSupervised && (original !== earlier || !hasBackup);
       logger.log(isNotable ? "warn" : "info", "sqlite_file_guarded", text);
@@ -149,8 +165,9 @@ export class PathGuard {
   #complete(guard: Guard): void {
     const { file } = this.#deps;
     removeKeptJournals(file, guard);
-    // With the marker, a later start would accept any file in place of the guard file.
+    // With the marker, a later start would accept any file in place of the guard.
     if (existsSync(markerOf(file))) rmSync(markerOf(file));
+    if (this.#level >= GUARD_DIRECTORY_LEVEL) encloseGuard(file);
   }
 
   #attempt(change: () => void): void {
@@ -159,7 +176,7 @@ export class PathGuard {
       change();
       this.#failure = undefined;
     } catch (error) {
-      const text = `[sqlite] ${file} cannot become a guard file, so a program without the preload would not fail: ${messageOf(error)}`;
+      const text = `[sqlite] ${file} cannot become a guard, so a program without the preload may not fail: ${messageOf(error)}`;
       if (this.#failure === undefined) logger.log("warn", "sqlite_file_unguarded", text);
       this.#failure = messageOf(error);
     }

@@ -5,21 +5,27 @@ import { connect } from "../../file/connection.js";
 import { readMetadata } from "../../file/metadata.js";
 import { differsFromAdopted, identifySource } from "../../scan/copy-source.js";
 import { isAdoptable } from "../../writer/adopt.js";
-import { guardReplaced } from "./defects.js";
+import { guardEntered, guardReplaced } from "./defects.js";
 import { examinePath } from "./guard-file.js";
 import { markerOf } from "./path-guard.js";
 
 /** Why the next open of the application's file would fail, given the replica of a stopped node. */
 export async function defectOfStopped(file: string, replica: string): Promise<string | undefined> {
-  if (examinePath(file).kind !== "file" || existsSync(markerOf(file))) return undefined;
+  const found = examinePath(file);
+  const isUnknown = found.kind === "file" && !existsSync(markerOf(file));
+  const files = found.kind === "guard" ? found.strays : isUnknown ? [file] : [];
+  if (files.length === 0) return undefined;
   const connection = connect(replica, "read");
   const scratch = mkdtempSync(join(tmpdir(), "nornic-source-"));
   try {
     const { adopted } = readMetadata(connection);
     if (adopted === null && isAdoptable(connection)) return undefined;
-    const identity = await identifySource(file, join(scratch, "copy")).catch(() => undefined);
-    const isCovered = identity && !differsFromAdopted(identity, adopted);
-    return isCovered ? undefined : guardReplaced(file);
+    for (const [number, one] of files.entries()) {
+      const identity = await identifySource(one, join(scratch, `${number}`)).catch(() => undefined);
+      if (identity && !differsFromAdopted(identity, adopted)) continue;
+      return one === file ? guardReplaced(file) : guardEntered(file, one);
+    }
+    return undefined;
   } finally {
     connection.close();
     rmSync(scratch, { recursive: true });

@@ -28,18 +28,18 @@ export function refuseIfReplicated(filename: string, fork?: string): void {
   throw new SqliteError("SQLITE_CANTOPEN", `${file} is replicated, but ${cause}`);
 }
 
-/** @returns the error of a call that would copy the guard file as if it were the database */
+/** @returns the error of a call that would copy the guard as if it were the database */
 export function refusalOfCopy(source: string): Error | undefined {
   const file = replicatedFile();
   if (file === undefined || !isSamePath(source, file) || examinePath(file).kind !== "guard")
     return undefined;
   return systemError(
     "EPERM",
-    `nothing was read, because ${file} is a guard file, and has none of the replicated database's data: use the driver's backup() or nornicctl sqlite export, or list the database in NORNICDB_FILES instead of naming it`,
+    `nothing was read, because ${file} is a guard, and has none of the replicated database's data: use the driver's backup() or nornicctl sqlite export, or list the database in NORNICDB_FILES instead of naming it`,
   );
 }
 
-/** Creates an empty file if the replica has tables. The node replaces it with the guard file. */
+/** Creates an empty file if the replica has tables. The node replaces it with the guard. */
 export function createFileOfDatabase(): void {
   try {
     const { config } = loadApplicationSettings({ env: process.env }, START_DIRECTORY);

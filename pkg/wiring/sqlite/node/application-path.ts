@@ -10,7 +10,7 @@ import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
 const recordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "application-file");
 const leftRecordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "left-database");
 
-/** The plain file that `nornicctl sqlite leave` has put in place of the guard file. */
+/** The plain file that `nornicctl sqlite leave` has put in place of the guard. */
 export interface LeftDatabase {
   readonly file: string;
   readonly position: number;

@@ -16,7 +16,7 @@ import { nameOf } from "../../../sqlite/format/files.js";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
 import type { LeftDatabase } from "./application-path.js";
 
-/** @throws ReplicationError `INVALID` if the log would get a guard file in place of its database */
+/** @throws ReplicationError `INVALID` if the log would get a guard in place of its database */
 export function refuseListedGuards(settings: FileSettings): void {
   const paths = new ListedPaths(settings);
   const pending = paths.roots.map(({ absolute }) => absolute);
@@ -24,15 +24,15 @@ export function refuseListedGuards(settings: FileSettings): void {
     // The comparison with the log reports an unreadable path.
     const guard = attempt(() => {
       const stats = statOf(file);
-      if (!stats?.isDirectory()) return stats && readGuard(file, stats);
-      if (!paths.isLeftOut(file))
+      const found = stats && readGuard(file, stats);
+      if (found === undefined && stats?.isDirectory() && !paths.isLeftOut(file))
         for (const name of readdirSync(file)) pending.push(path.join(file, name));
-      return undefined;
+      return found;
     });
     if (guard === undefined || paths.isLeftOut(file)) continue;
     const { dataDir } = guard;
     throw invalid(
-      `NORNICDB_FILES includes ${file}, which is the guard file of a named database, and has none of its data. To keep it named, set ${sh`NORNICDB_SQLITE_FILE=${file}`}. To list it instead: stop every member, run ${sh`nornicctl sqlite leave --data-dir ${dataDir}`} on each, and start them with ${sh`NORNICDB_DATA_DIR=${dataDir}`}`,
+      `NORNICDB_FILES includes ${file}, which is the guard of a named database, and has none of its data. To keep it named, set ${sh`NORNICDB_SQLITE_FILE=${file}`}. To list it instead: stop every member, run ${sh`nornicctl sqlite leave --data-dir ${dataDir}`} on each, and start them with ${sh`NORNICDB_DATA_DIR=${dataDir}`}`,
     );
   }
 }

@@ -52,17 +52,18 @@ export function copyForImport(source: string, copy: string): number {
 }
 
 function checkFormat(source: string): void {
-  if (statSync(source).size === 0) throw refusal(source, "it has 0 bytes", ANOTHER_FILE);
-  const start = readStart(source, MAGIC.length);
-  if (start.toString("latin1") === MAGIC) return;
   const found = examinePath(source);
   if (found.kind === "guard") {
     throw refusal(
       source,
-      `it is a guard file, which holds no data: its database is in ${found.guard.dataDir}`,
+      `it is a guard, which holds no data: its database is in ${found.guard.dataDir}`,
       "for a copy of that database, run nornicctl sqlite export FILE, or nornicctl restore --sqlite-file FILE",
     );
   }
+  if (statSync(source).isDirectory()) throw refusal(source, "it is a directory", ANOTHER_FILE);
+  if (statSync(source).size === 0) throw refusal(source, "it has 0 bytes", ANOTHER_FILE);
+  const start = readStart(source, MAGIC.length);
+  if (start.toString("latin1") === MAGIC) return;
   const hex = start.toString("hex");
   const [, tool] = Object.entries(DECOMPRESSORS).find(([magic]) => hex.startsWith(magic)) ?? [];
   if (tool !== undefined) {

@@ -1,6 +1,6 @@
 /** Converts between a replica and a plain SQLite file, outside a running node. */
 
-import { existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import {
   type DataDirectories,
@@ -14,10 +14,14 @@ import type { Entry } from "../../../replication/ports/index.js";
 import { SkipList } from "../../../replication/skip/skip-list.js";
 import { canonicalPath } from "../../../runtime/node/canonical-path.js";
 import { nodeFileSystem } from "../../../runtime/node/file-system.js";
-import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.js";
+import { syncFileNow } from "../../../runtime/node/sync-path.js";
 import { isMountPoint } from "../../../runtime/node/volume.js";
 import { setAccess } from "../../../sqlite/adoption/guard/file-attributes.js";
-import { examinePath, plainAttributes } from "../../../sqlite/adoption/guard/guard-file.js";
+import {
+  examinePath,
+  plainAttributes,
+  replaceGuardBy,
+} from "../../../sqlite/adoption/guard/guard-file.js";
 import { invalid } from "../../../sqlite/errors.js";
 import { withConnection } from "../../../sqlite/file/connection.js";
 import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.js";
@@ -78,7 +82,7 @@ export async function exportStopped(
   }
 }
 
-/** Puts the file that `write` creates in place of a guard file. Any other file there is refused. */
+/** Puts the file that `write` creates in place of a guard. Any other file there is refused. */
 export async function replaceGuard<T>(
   path: string,
   write: (target: string) => Promise<T>,
@@ -92,9 +96,11 @@ export async function replaceGuard<T>(
   }
   const check = (): void => {
     const journal = ["-wal", "-journal"].map((suffix) => file + suffix).find(existsSync);
-    const other = examinePath(file).kind === "file" ? file : journal;
+    const found = examinePath(file);
+    const stray = found.kind === "guard" ? found.strays[0] : undefined;
+    const other = found.kind === "file" ? file : (stray ?? journal);
     if (other !== undefined)
-      throw invalid(`nothing was changed, because ${other} is not a guard file: move it away`);
+      throw invalid(`nothing was changed, because ${other} is not a guard: move it away`);
   };
   check();
   const temporary = join(dirname(file), `${OWN_PREFIX}leaving-${process.pid}`);
@@ -106,8 +112,7 @@ export async function replaceGuard<T>(
     syncFileNow(temporary);
     // The application may run as another user than this command.
     setAccess(temporary, mode, statSync(existsSync(file) ? file : dirname(file)));
-    renameSync(temporary, file);
-    syncDirectoryNow(dirname(file));
+    replaceGuardBy(file, temporary);
     return result;
   } finally {
     rmSync(temporary, { force: true });

@@ -164,7 +164,7 @@ export class ServedLists {
     if (!isNewer) return undefined;
     return omission(
       `the last instance has replicated ${database} as a listed file, with data that the named database lacks, and so this member starts no instance`,
-      "remove NORNICDB_SQLITE_FILE and the guard file; or stop the application, and pass its file to nornicctl sqlite import",
+      "remove NORNICDB_SQLITE_FILE and the guard; or stop the application, and pass its file to nornicctl sqlite import",
     );
   }
 

@@ -1,4 +1,4 @@
-/** GF-3: a job that copies the named database's path would save the guard file, and succeed. */
+/** GF-3: a job that copies the named database's path would save the guard, and succeed. */
 
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -36,7 +36,7 @@ function wrap(owner: object, name: string, fail: (error: Error, args: unknown[])
   Reflect.set(owner, name, new Proxy(Reflect.get(owner, name), { apply }));
 }
 
-/** Fails the calls that read a whole file, if that is the guard file. */
+/** Fails the calls that read a whole file, if that is the guard. */
 export function refuseGuardCopies(): void {
   if (process.env.NORNIC_NODE_FILE === "") return;
   for (const name of ["copyFile", "cp", "readFile"]) {

@@ -95,7 +95,7 @@ function wasWrittenDirectly(): boolean {
     const stats = statSync(one, { throwIfNoEntry: false });
     // The size of a guard file is no multiple of a page.
     const isDatabase =
-      stats !== undefined && stats.size > 0 && (one !== file || stats.size % 512 === 0);
+      stats?.isFile() === true && stats.size > 0 && (one !== file || stats.size % 512 === 0);
     return isDatabase && stats.mtimeMs > startMs;
   });
 }
