@@ -6,7 +6,7 @@ const COMPARISON =
   /\bisFeatureEnabled\(|[<>]=? (?:[A-Z_]+_LEVEL|LEVEL_[A-Z]+)\b|\bformat(?:\(\))?\??\.level [<>]=? \d/;
 /** These levels are above the floor, so writes still depend on them. */
 const CURRENT =
-  /\b(?:ATTACHMENTS_LEVEL|ATTEMPTS_LEVEL|CUTS_LEVEL|ENCRYPTION_LEVEL|LEVEL_NEWEST|REFUSAL_LEVEL|SERVED_LISTS_LEVEL|SUBSECONDS_LEVEL)\b/;
+  /\b(?:ATTACHMENTS_LEVEL|ATTEMPTS_LEVEL|CHECKSUMS_LEVEL|CUTS_LEVEL|ENCRYPTION_LEVEL|GUARD_DIRECTORY_LEVEL|LEVEL_NEWEST|REFUSAL_LEVEL|SERVED_LISTS_LEVEL|SUBSECONDS_LEVEL)\b/;
 
 const MAY_COMPARE: readonly RegExp[] = [
   /\/migrations\//,

@@ -1,6 +1,7 @@
+import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import fs from "node:fs";
-import { inspect } from "node:util";
+import { inspect, promisify } from "node:util";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/index.js";
@@ -8,6 +9,7 @@ import type { RaftReplicator } from "../../../pkg/api/index.js";
 import { sumOf } from "../../../pkg/sqlite/format/file-digest.js";
 import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
 import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
+import { NORNICCTL } from "../../harness/nornicd.js";
 import { until } from "../../harness/until.js";
 import { run } from "../../support/nornicctl.js";
 import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
@@ -198,8 +200,7 @@ it("FS-8 no interface returns the content of a file from any internal table", as
       if (LEAK.test(await respond(sql))) leaks.push(`${name}: ${sql}`);
   };
   const url = `http://127.0.0.1:${hrana}`;
-  const nornicctl = (...args: string[]) =>
-    run(args, { NORNICDB_ENDPOINT: `http://127.0.0.1:${admin}` });
+  const endpoint = { NORNICDB_ENDPOINT: `http://127.0.0.1:${admin}` };
   await through("query", (sql, params) => db.query(sql, params));
   await through("execute", (sql, params) => db.execute(sql, params));
   const connection = db.connect();
@@ -211,15 +212,18 @@ it("FS-8 no interface returns the content of a file from any internal table", as
   });
   // It is a libSQL client, so one statement for each table suffices.
   const plain = secrets.flatMap((one) => attemptsOn(...one).slice(0, 1));
-  await through("nornicctl", (sql) => nornicctl("sql", sql), plain);
+  await through("nornicctl", (sql) => run(["sql", sql], endpoint), plain);
   const copies = ["export", "backup", "vacuum", "sqlite3"].map((name) => `${directory}/${name}`);
-  expect(await nornicctl("sqlite", "export", copies[0])).toMatchObject({ exit: 0, err: "" });
+  // These commands start threads, which need the bundle.
+  const bundled = (...args: string[]) =>
+    promisify(execFile)(process.execPath, [NORNICCTL, ...args], { env: endpoint });
+  await bundled("sqlite", "export", copies[0]);
   const dump = await (await fetch(`${url}/dump`)).text();
   expect(dump).toContain("CREATE TABLE t");
 
   const crafted = `${directory}/crafted`;
   new Database(crafted).exec("CREATE VIEW v AS SELECT * FROM '_nornic_file_pieces'").close();
-  expect((await nornicctl("sqlite", "import", crafted, "--yes")).err).toMatch(/is reserved/);
+  await expect(bundled("sqlite", "import", crafted, "--yes")).rejects.toThrow(/is reserved/);
   await db.close();
 
   const drivers = driversOn(env);
