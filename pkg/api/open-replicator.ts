@@ -4,7 +4,7 @@ import { pendingRejoin } from "../data-dir/rejoin.js";
 import { recordStartFailure } from "../data-dir/start-failure.js";
 import { ReplicationError } from "../replication/errors.js";
 import { WRITE_OPTIONS } from "../replication/options/call-options.js";
-import { matching, misplaced, strict } from "../replication/options/rules.js";
+import { matching, misplaced } from "../replication/options/rules.js";
 import type { StateMachine } from "../replication/ports/index.js";
 import type { Replicator } from "../replication/replicator.js";
 import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.js";
@@ -52,14 +52,13 @@ type Prepared = Replica & { readonly storage: StateMachine };
 const isStateMachine = (value: unknown): boolean => typeof Object(value).applyBatch === "function";
 
 const RULES = {
-  storage: strict({
+  storage: {
     ...matching(
       "an open StateMachine, or a function that opens one",
       (value) => typeof value === "function" || isStateMachine(value),
     ),
     aliases: ["stateMachine"],
-    resembles: /machine/,
-  }),
+  },
   bolt: misplaced("passed to openGraph, which serves Bolt and also has a replicator"),
   resolver: misplaced("passed to openGraph, or to openRegionStorage in the option storage"),
 };

@@ -2,15 +2,7 @@
 
 import { ReplicationError } from "../replication/errors.js";
 import { OptionChecker, type OptionRules } from "../replication/options/checker.js";
-import {
-  ANY,
-  COUNT,
-  FUNCTION,
-  INTERNAL,
-  oneOf,
-  STRING,
-  strict,
-} from "../replication/options/rules.js";
+import { ANY, COUNT, FUNCTION, INTERNAL, oneOf, STRING } from "../replication/options/rules.js";
 import { toLogger } from "../runtime/index.js";
 import { warningLogger } from "../runtime/node/warning-logger.js";
 import * as objects from "../storage/objects/open-object-catalogue.js";
@@ -19,7 +11,7 @@ import * as graph from "../storage/open-sqlite-storage.js";
 import type { SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
 
 const STORE_RULES: OptionRules<objects.ObjectCatalogueOptions> = {
-  path: strict(STRING),
+  path: STRING,
   clusterId: ANY,
   logger: ANY,
   rememberedRequestsMax: COUNT,
@@ -31,7 +23,7 @@ const STORE_RULES: OptionRules<objects.ObjectCatalogueOptions> = {
 
 const GRAPH_RULES: OptionRules<SqliteStorageOptions> = {
   ...STORE_RULES,
-  threads: { ...oneOf(["worker", "single"]), isStrict: false },
+  threads: oneOf(["worker", "single"]),
   onFailure: FUNCTION,
   writerProgram: INTERNAL,
   clock: INTERNAL,
@@ -39,7 +31,7 @@ const GRAPH_RULES: OptionRules<SqliteStorageOptions> = {
 
 const REGION_RULES: OptionRules<region.RegionStorageOptions> = {
   ...GRAPH_RULES,
-  resolver: { ...ANY, resembles: /resolve/ },
+  resolver: ANY,
   rules: INTERNAL,
   isOffline: INTERNAL,
 };

@@ -4,7 +4,7 @@ import type { AnyReplicator } from "../replication/client/index.js";
 import { ReplicationError } from "../replication/errors.js";
 import { READ_RULES } from "../replication/options/call-options.js";
 import { OptionChecker } from "../replication/options/checker.js";
-import { FUNCTION, strict } from "../replication/options/rules.js";
+import { FUNCTION } from "../replication/options/rules.js";
 import type { Entry } from "../replication/ports/entry.js";
 import { decodeLevel } from "../replication/ports/format-level.js";
 import type { AnyBookmark, Replicator } from "../replication/replicator.js";
@@ -66,9 +66,8 @@ export interface WatchCodec<State, Command, Result> {
 type CheckedOptions<State, View> = WatchOptions<State, View> & { readonly after?: Cursor };
 
 export const WATCH_OPTIONS = new OptionChecker<WatchOptions<never, unknown>>({
-  // A stream that ignored its start would skip commands.
-  after: { ...READ_RULES.after, resembles: /^(from|since|start|cursor|resume|index)/ },
-  read: strict(FUNCTION),
+  after: READ_RULES.after,
+  read: FUNCTION,
   signal: READ_RULES.signal,
 });
 

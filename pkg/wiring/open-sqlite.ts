@@ -17,13 +17,13 @@ export type SqliteOptions<Functions extends TransactionFunctions = TransactionFu
 /** The second member gives the parameters of inline functions their types. */
 type Inferred<Functions extends TransactionFunctions> = SqliteOptions<Functions> & SqliteDefinition;
 
-/** `checkDefinition` checks the values. A database without one of these would lack data or rules. */
+/** `checkDefinition` checks the values. */
 const RULES = {
-  migrations: { ...ANY, resembles: /^migrat|^schema/ },
-  from: { ...ANY, resembles: /^from|^source/ },
-  baseline: { ...ANY, resembles: /^baseline/ },
-  transactions: { ...ANY, resembles: /^functions$/ },
-  version: { ...ANY, resembles: /version$/ },
+  migrations: ANY,
+  from: ANY,
+  baseline: ANY,
+  transactions: ANY,
+  version: ANY,
 };
 
 /**

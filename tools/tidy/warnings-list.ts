@@ -254,7 +254,6 @@ const SECOND_WRITER = "The user gave two instances the same backup URL.";
 const BACKUP =
   "The user placed the backup in the data directory, changed its key or removed parts.";
 const PAST_THE_NODE = "The user let another program write to the file.";
-const OPTION = "The call passes an unusable option; one that protects a write is rejected.";
 
 /** Which explicit choice causes the warning. */
 export const CHOSEN: Readonly<Record<string, string>> = {
@@ -332,11 +331,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "isUsed ? undefined : true": UNUSED,
   "only its tokens are accepted": "The user set both; the password admits nobody.",
   "(refused ? problems : warnings)": "The user set an unknown variable; a misspelling is refused.",
-  "ignored beside this configuration": "The call passes a finished configuration.",
-  "is ignored: options": OPTION,
-  "is ignored: it ${problem}": OPTION,
-  "is ignored: it must be": OPTION,
-  "requestId is ignored": "The command has its own request id, which takes effect.",
 
   // Imports and exports
   "--header replaces line": "--header.",

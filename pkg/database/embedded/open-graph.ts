@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { closeAllInOrder } from "../../base/index.js";
 import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { FUNCTION, misplaced, STRING, strict } from "../../replication/options/rules.js";
+import { FUNCTION, misplaced, STRING } from "../../replication/options/rules.js";
 import type { WithAnyLogger } from "../../runtime/index.js";
 import { systemClock, systemTimers } from "../../runtime/node/time.js";
 import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
@@ -59,8 +59,8 @@ export function openGraph(source: NodeSource<Options>, options?: Options): Promi
 export function openGraph(options?: Options): Promise<Graph>;
 export async function openGraph(...given: unknown[]): Promise<Graph> {
   const options = readArguments<OwnOptions>(given[0], given[1], {
-    bolt: strict(STRING),
-    resolver: { ...strict(FUNCTION), resembles: /resolve/ },
+    bolt: STRING,
+    resolver: FUNCTION,
     storage: misplaced("passed to openReplicator; openGraph takes dataDir and resolver"),
   });
   const { config, env, dataDir, settings = {}, logger } = options;

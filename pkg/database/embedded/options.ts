@@ -12,7 +12,6 @@ import {
   OBJECT,
   oneOf,
   STRING,
-  strict,
 } from "../../replication/options/rules.js";
 import type { Bookmark } from "../../replication/replicator.js";
 import type { EdgeQuery } from "../../storage/index.js";
@@ -25,9 +24,6 @@ export type Checked<Options> = Omit<Options, "after"> & { readonly after?: Bookm
 
 const { after, level, signal } = READ_RULES;
 const { claim: _claim, routing: _routing, ...COMMIT_RULES } = WRITE_RULES;
-
-/** A flag whose absence permits writes that the caller meant to prevent. */
-const safeguard = (resembles: RegExp): OptionRule => ({ ...strict(BOOLEAN), resembles });
 
 export const GRAPH_WRITE_OPTIONS = new OptionChecker<WriteOptions & { readonly if?: never }>({
   ...WRITE_RULES,
@@ -51,8 +47,8 @@ export const QUERY_OPTIONS = new OptionChecker<Checked<QueryOptions>>({
   ...SESSION_RULES,
   ...READ_RULES,
   ...COMMIT_RULES,
-  readOnly: safeguard(/readonly/),
-  serializable: { ...safeguard(/^isolation/), aliases: ["serialisable"] },
+  readOnly: BOOLEAN,
+  serializable: { ...BOOLEAN, aliases: ["serialisable"] },
 });
 
 export const CHANGES_OPTIONS = new OptionChecker<Checked<ChangesOptions>>({
@@ -78,20 +74,19 @@ export const EDGE_QUERY = new OptionChecker<Partial<Omit<EdgeQuery, "nodeId">>>(
   cursor: ANY,
 });
 
-const TEXT = strict(STRING);
-const TEXTS = strict({
+const TEXTS: OptionRule = {
   expected: "an array of strings",
   parse: (value) => {
     const list = typeof value === "string" ? [value] : value;
     return Array.isArray(list) ? list : undefined;
   },
-});
+};
 const KEEP_OR_SKIP = oneOf(["keep", "skip"]);
 
 const TRANSFER_RULES = {
-  format: TEXT,
+  format: STRING,
   only: oneOf(["graph", "tables"]),
-  delimiter: TEXT,
+  delimiter: STRING,
   spreadsheet: BOOLEAN,
   onProgress: FUNCTION,
   signal,
@@ -99,21 +94,21 @@ const TRANSFER_RULES = {
 
 export const IMPORT_OPTIONS = new OptionChecker<ImportOptions>({
   ...TRANSFER_RULES,
-  dryRun: safeguard(/^dry/),
-  existing: { ...TEXT, resembles: /exist/ },
+  dryRun: BOOLEAN,
+  existing: STRING,
   key: { ...TEXTS, aliases: ["keys"] },
   column: { ...TEXTS, aliases: ["columns"] },
-  encoding: TEXT,
-  quote: TEXT,
-  arrayDelimiter: TEXT,
-  null: TEXT,
-  idPrefix: TEXT,
+  encoding: STRING,
+  quote: STRING,
+  arrayDelimiter: STRING,
+  null: STRING,
+  idPrefix: STRING,
   idType: oneOf(["string", "integer"]),
   decimal: oneOf([".", ","]),
   dateOrder: oneOf(["dmy", "mdy"]),
   emptyRows: KEEP_OR_SKIP,
   repeatedHeaders: KEEP_OR_SKIP,
-  skipLines: strict(COUNT),
+  skipLines: COUNT,
   skipBadRows: BOOLEAN,
   padShortRows: BOOLEAN,
   ignoreExtraColumns: BOOLEAN,
@@ -127,9 +122,9 @@ export const IMPORT_OPTIONS = new OptionChecker<ImportOptions>({
 
 export const EXPORT_OPTIONS = new OptionChecker<ExportOptions>({
   ...TRANSFER_RULES,
-  query: TEXT,
-  parameters: { ...strict(OBJECT), aliases: ["params"] },
-  sql: TEXT,
-  table: TEXT,
+  query: STRING,
+  parameters: { ...OBJECT, aliases: ["params"] },
+  sql: STRING,
+  table: STRING,
   level,
 });

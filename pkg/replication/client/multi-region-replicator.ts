@@ -4,7 +4,7 @@ import { ReplicationError } from "../errors.js";
 import type { Health, RegionHealth } from "../health-types.js";
 import { operationOptions } from "../options/call-options.js";
 import { OptionChecker } from "../options/checker.js";
-import { ANY, oneOf, STRING, strict } from "../options/rules.js";
+import { ANY, oneOf, STRING } from "../options/rules.js";
 import type {
   RegionRejoinResult,
   RegionRepairResult,
@@ -52,7 +52,7 @@ type ConfirmOptions = OperationOptions & { readonly confirm?: boolean };
 const CONFIRM_OPTIONS = operationOptions<ConfirmOptions>({ confirm: ANY });
 const PAGE_OPTIONS = new OptionChecker<ConflictPageOptions>({
   state: oneOf(["open", "ended"]),
-  after: strict(STRING),
+  after: STRING,
   limit: ANY,
 });
 const PAGE_DEFAULT = 100;

@@ -11,7 +11,7 @@ import {
   type WriteOptions,
 } from "../replicator.js";
 import { OptionChecker, type OptionRules } from "./checker.js";
-import { COUNT, INTERNAL, MILLISECONDS, oneOf, strict, withMethods } from "./rules.js";
+import { COUNT, INTERNAL, MILLISECONDS, oneOf, withMethods } from "./rules.js";
 
 const WAIT_RULES: OptionRules<ApplyOptions> = {
   timeoutMs: MILLISECONDS,
@@ -19,21 +19,17 @@ const WAIT_RULES: OptionRules<ApplyOptions> = {
 };
 
 export const WRITE_RULES: OptionRules<WriteOptions> = {
-  requestId: strict({
+  requestId: {
     expected: "1 to 128 printable ASCII characters",
     parse: (value) => {
       if (typeof value === "string") return parseRequestId(value);
       return Number.isSafeInteger(value) || typeof value === "bigint" ? String(value) : undefined;
     },
     aliases: ["idempotencyKey"],
-    resembles: /^x?req(?!ueste[dr]).*(id|key|token)$|idempoten|dedup|^id$/,
-  }),
-  ...WAIT_RULES,
-  durability: {
-    ...oneOf(DURABILITIES),
-    resembles: /^durab|^write(concern|consistency)/,
   },
-  term: { ...strict(COUNT), resembles: /^fenc/ },
+  ...WAIT_RULES,
+  durability: oneOf(DURABILITIES),
+  term: COUNT,
   claim: INTERNAL,
   routing: INTERNAL,
   keyCreatedMs: INTERNAL,
@@ -44,13 +40,13 @@ export const READ_RULES: OptionRules<StateReadOptions> = {
     ...oneOf(READ_LEVELS),
     aliases: ["consistency", "consistencyLevel", "readConsistency", "readLevel"],
   },
-  after: strict({
+  after: {
     expected: "an event, a receipt, a bookmark or a log index",
     parse: fromAnyBookmark,
     // From `header && JSON.parse(header)` and `isOwn && receipt`.
     absent: ["", false],
     aliases: ["bookmark", "bookmarks"],
-  }),
+  },
   maxLagEntries: COUNT,
   ...WAIT_RULES,
 };

@@ -1,7 +1,8 @@
 import { expect, it } from "vitest";
-import type { Logger } from "../../runtime/index.js";
+import { type Logger, silentLogger } from "../../runtime/index.js";
 import { TRANSFER_OPTIONS } from "../client/cluster-replicator.js";
 import { READ_OPTIONS, WRITE_OPTIONS } from "./call-options.js";
+import { withRequestId } from "./request-id.js";
 
 const CHECKERS = { read: READ_OPTIONS, write: WRITE_OPTIONS, transfer: TRANSFER_OPTIONS };
 
@@ -41,14 +42,27 @@ it.each([
 it.each([
   ["write", { "Idempotency-Key": "a" }, { requestId: "a" }, "read as requestId"],
   ["read", { consistency: "QUORUM" }, { level: "QUORUM" }, "read as level"],
-  ["write", { timout: 5 }, {}, "did you mean timeoutMs?"],
-  ["write", { timeoutMs: "soon" }, {}, "number of milliseconds"],
-  ["write", { team: "a" }, {}, "use requestId, timeoutMs, signal, durability, term"],
-  ["write", { requestId: "a", reqId: "b" }, { requestId: "a" }, "reqId is ignored"],
-  ["write", { requestedById: 1 }, {}, "requestedById is ignored"],
-  ["write", -1, {}, "must be an object"],
 ])("a %s warns once about %o", (call, given, options, text) => {
   expect(checkTwice(call, given)).toEqual({ options, warnings: [expect.stringContaining(text)] });
+});
+
+it.each([
+  [{ timout: 5 }, "timout is not an option of this call; did you mean timeoutMs?"],
+  [{ timeoutMs: "soon" }, "timeoutMs must be a non-negative number of milliseconds"],
+  [{ team: "a" }, "use requestId, timeoutMs, signal, durability, term"],
+  [{ requestId: "a", requestID: "b" }, "requestID is not an option"],
+  [-1, "options must be an object"],
+])("a write with %o has no effect, and the error says why", (given, text) => {
+  expect(() => checkTwice("write", given)).toThrow(text);
+});
+
+it("a command has one request id, and may have other fields", () => {
+  const idOf = (fields: object, option?: string) =>
+    withRequestId({ type: 128, data: new Uint8Array(), ...fields }, option, silentLogger).requestId;
+  expect(idOf({ id: 1, requestedById: 2 }, "a")).toBe("a");
+  expect(idOf({ request_id: "a" }, "a")).toBe("a");
+  expect(() => idOf({ requestId: "a" }, "b")).toThrow("requestId differs");
+  for (const name of ["requstId", "reqId"]) expect(() => idOf({ [name]: "a" })).toThrow(name);
 });
 
 it.each([

@@ -1,7 +1,6 @@
 /**
  * The one policy for the options of public calls. An option whose meaning is plain takes
- * effect. One that cannot be ignored safely is rejected. Any other is ignored with a warning,
- * because earlier releases accepted it.
+ * effect. Any other is rejected by name.
  */
 
 import { isMisspelling } from "../../base/nearest.js";
@@ -17,13 +16,6 @@ export interface OptionRule {
   readonly aliases?: readonly string[];
   /** The values besides null that count as absent. */
   readonly absent?: readonly unknown[];
-  /** An unusable value is rejected, not ignored. */
-  readonly isStrict?: boolean;
-  /**
-   * Set if a call without the option can lose or repeat a write. In place of the option, a
-   * misspelling or a name that matches (in lower case, without `_` and `-`) is then rejected.
-   */
-  readonly resembles?: RegExp;
   /** Never suggested. */
   readonly isInternal?: boolean;
 }
@@ -62,7 +54,7 @@ export class OptionChecker<Options extends object> {
    */
   check(given: unknown, logger: Logger): Options {
     if (given === undefined || given === null) return NO_OPTIONS as Options;
-    if (typeof given !== "object") return this.#withoutOptions(given, logger);
+    if (typeof given !== "object") return this.#withoutOptions(given);
     for (const name in given) {
       const value = (given as Values)[name];
       const rule = this.#rules.get(name);
@@ -78,7 +70,12 @@ export class OptionChecker<Options extends object> {
     return this.#normalize(this.check(given, logger) as Values, logger) as Options;
   }
 
-  #withoutOptions(given: unknown, logger: Logger): Options {
+  /** Whether the name is a spelling or a misspelling of an option. */
+  knows(name: string): boolean {
+    return this.#match(name).name !== undefined;
+  }
+
+  #withoutOptions(given: unknown): Options {
     const level = this.#rules.get("level")?.parse(given);
     if (level !== undefined) return { level } as Options;
     const timeoutMs =
@@ -86,43 +83,34 @@ export class OptionChecker<Options extends object> {
     if (timeoutMs !== undefined) return { timeoutMs } as Options;
     if (typeof given === "string" && this.#rules.has("target")) return { target: given } as Options;
     const problem = `must be an object with some of ${this.#publicNames.join(", ")}`;
-    const mayBeRequestId = typeof given === "string" && this.#rules.has("requestId");
-    if (mayBeRequestId) throw this.#toError("options", problem);
-    warnOnce(logger, "option_ignored", `A ${typeof given} is ignored: options ${problem}`);
-    return NO_OPTIONS as Options;
+    throw this.#toError("options", problem);
   }
 
   #normalize(given: Values, logger: Logger): Values {
     const options: Values = {};
     for (const name of this.#rules.keys()) {
-      if (name in given) options[name] = this.#parse(name, given[name], logger);
+      if (name in given) options[name] = this.#parse(name, given[name]);
     }
     for (const key in given) {
       if (this.#rules.has(key)) continue;
       const { name, isCertain } = this.#match(key);
-      const isMissing = name !== undefined && options[name] === undefined;
-      if (isCertain && isMissing) {
-        options[name] = this.#parse(name, given[key], logger);
+      if (name !== undefined && isCertain && options[name] === undefined) {
+        options[name] = this.#parse(name, given[key]);
         warnOnce(logger, "option_renamed", `The option ${key} is read as ${name}; rename it`);
       } else if (given[key] !== undefined && given[key] !== null) {
         const advice = name ? `did you mean ${name}?` : `use ${this.#publicNames.join(", ")}`;
-        const problem = `is not an option of this call; ${advice}`;
-        if (isMissing && this.#rules.get(name)?.resembles) throw this.#toError(key, problem);
-        warnOnce(logger, "option_ignored", `${key} is ignored: it ${problem}`);
+        throw this.#toError(key, `is not an option of this call; ${advice}`);
       }
     }
     return options;
   }
 
-  #parse(name: string, given: unknown, logger: Logger): unknown {
+  #parse(name: string, given: unknown): unknown {
     const rule = this.#rules.get(name) as OptionRule;
     if (isAbsent(rule, given)) return undefined;
-    const { parse, expected, isStrict } = rule;
-    const value = parse(given);
-    if (value !== undefined) return value;
-    if (isStrict) throw this.#toError(name, `must be ${expected}`);
-    warnOnce(logger, "option_ignored", `${name} is ignored: it must be ${expected}`);
-    return undefined;
+    const value = rule.parse(given);
+    if (value === undefined) throw this.#toError(name, `must be ${rule.expected}`);
+    return value;
   }
 
   #match(key: string): Match {
@@ -135,10 +123,9 @@ export class OptionChecker<Options extends object> {
     for (const [name, { aliases = [] }] of this.#rules) {
       if ([name, ...aliases].map(fold).includes(folded)) return { name, isCertain: true };
     }
-    const names = this.#publicNames;
-    const name =
-      names.find((one) => isTypo(folded, fold(one)) || isTypo(folded, stem(one))) ??
-      names.find((one) => this.#rules.get(one)?.resembles?.test(folded));
+    const name = this.#publicNames.find(
+      (one) => isTypo(folded, fold(one)) || isTypo(folded, stem(one)),
+    );
     return { name, isCertain: false };
   }
 }

@@ -1,15 +1,15 @@
-import { type Logger, silentLogger } from "../../runtime/index.js";
+import type { Logger } from "../../runtime/index.js";
 import type { Command } from "../command.js";
+import { ReplicationError } from "../errors.js";
 import { WRITE_RULES } from "./call-options.js";
-import { OptionChecker, warnOnce } from "./checker.js";
-import { ANY, INTERNAL } from "./rules.js";
+import { OptionChecker } from "./checker.js";
 
-const FIELDS = new OptionChecker<Command & { readonly id?: unknown }>({
-  type: ANY,
-  data: ANY,
+const ID_FIELD = new OptionChecker<Pick<Command, "requestId">>({
   requestId: WRITE_RULES.requestId,
-  id: INTERNAL,
 });
+
+/** A command may have fields of the application, but these would be mistaken for its request id. */
+const ID_NAME = /^x?[-_]?req(?!ueste[dr]).*(id|key|token)$|idempoten|dedup/i;
 
 /** Returns the command with its request id, which is one of its fields or else the call's option. */
 export function withRequestId(
@@ -17,11 +17,23 @@ export function withRequestId(
   option: string | undefined,
   logger: Logger,
 ): Command {
-  // An empty id means none. Further fields are the application's, and need no warning.
-  const own = command.requestId === "" ? undefined : FIELDS.check(command, silentLogger).requestId;
+  const own = ownRequestId(command, logger);
+  if (own !== undefined && option !== undefined && own !== option) {
+    const message = "the call had no effect: requestId differs from that of the command; pass one";
+    throw new ReplicationError("INVALID", message, { field: "requestId" });
+  }
   const requestId = own ?? option;
-  if (option !== undefined && option !== requestId)
-    warnOnce(logger, "option_ignored", "requestId is ignored: the command has its own");
   if (requestId === command.requestId) return command;
   return { type: command.type, data: command.data, requestId };
+}
+
+function ownRequestId(command: Command, logger: Logger): Command["requestId"] {
+  // An empty id means none.
+  if (command.requestId === "") return undefined;
+  const fields: Record<string, unknown> = { requestId: command.requestId };
+  for (const name in command) {
+    if (name === "type" || name === "data" || name === "requestId") continue;
+    if (ID_FIELD.knows(name) || ID_NAME.test(name)) fields[name] = Reflect.get(command, name);
+  }
+  return ID_FIELD.check(fields, logger).requestId;
 }

@@ -42,13 +42,9 @@ export const MILLISECONDS: OptionRule = {
   },
 };
 
-export function strict(rule: OptionRule): OptionRule {
-  return { ...rule, isStrict: true };
-}
-
-/** An option that belongs elsewhere, and that the caller would miss if it were ignored. */
+/** An option that belongs elsewhere. */
 export function misplaced(expected: string): OptionRule {
-  return { expected, parse: () => undefined, isStrict: true, isInternal: true };
+  return { expected, parse: () => undefined, isInternal: true };
 }
 
 export function matching(expected: string, test: (value: unknown) => boolean): OptionRule {
@@ -61,14 +57,14 @@ export function withMethods(expected: string, ...names: readonly string[]): Opti
   );
 }
 
-/** One of the words, in any case. No default can stand in for another word. */
+/** One of the words, in any case. */
 export function oneOf(words: readonly string[]): OptionRule {
   const parse = (value: unknown): string | undefined => {
     if (typeof value !== "string") return undefined;
     if (words.includes(value)) return value;
     return words.find((word) => word.toLowerCase() === value.toLowerCase());
   };
-  return strict({ expected: `one of ${words.join(", ")}`, parse });
+  return { expected: `one of ${words.join(", ")}`, parse };
 }
 
 /** Environment variables, headers and query strings supply numbers as strings. */

@@ -5,7 +5,6 @@ import type { Logger } from "../index.js";
 const USAGE_EVENTS = [
   "configuration_doubtful",
   "environment_not_read",
-  "option_ignored",
   "option_renamed",
   "setting_without_effect",
   "state_returned",

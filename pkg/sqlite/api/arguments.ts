@@ -15,7 +15,7 @@ export const QUERY_OPTIONS = new OptionChecker<QueryOptions>({ ...READ_RULES, ro
 export const CONNECTION_OPTIONS = new OptionChecker<ConnectionOptions>({
   isReadOnly: { ...BOOLEAN, aliases: ["readOnly", "readonly"] },
   read: OBJECT,
-  write: { ...OBJECT, resembles: /^(durability|term)$/ },
+  write: OBJECT,
 });
 
 export function checkStatements(

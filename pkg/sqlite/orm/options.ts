@@ -14,7 +14,7 @@ export interface OrmOptions {
 
 const ORM_OPTIONS = new OptionChecker<OrmOptions>({
   read: OBJECT,
-  write: { ...OBJECT, resembles: /^(durability|term)$/ },
+  write: OBJECT,
 });
 
 export function checkOrmOptions(given: OrmOptions | undefined): OrmOptions {

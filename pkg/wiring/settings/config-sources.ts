@@ -22,7 +22,6 @@ import {
   INTERNAL,
   matching,
   OBJECT,
-  strict,
   withMethods,
 } from "../../replication/options/rules.js";
 import { type Logger, silentLogger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
@@ -72,18 +71,16 @@ interface Sources extends NodeArguments {
 const isConfig = (value: unknown): value is Config => "logKeeping" in Object(value);
 
 const SOURCE_RULES: OptionRules<ConfigSources> = {
-  env: { ...strict(OBJECT), aliases: ["environment"], resembles: /^nornicdb/ },
-  dataDir: strict({
+  env: { ...OBJECT, aliases: ["environment"] },
+  dataDir: {
     expected: "the path of a directory",
     parse: (value) => {
       if (typeof value === "string") return value;
       return Object(value).protocol === "file:" ? fileURLToPath(value as URL) : undefined;
     },
     aliases: ["dataDirectory"],
-    resembles:
-      /^(data|database|db|storage|store)$|^(data|db)?file(name)?$|(dir|directory|folder|location|path)$/,
-  }),
-  settings: { ...strict(OBJECT), aliases: ["overrides"], resembles: /^mode$|^cluster/ },
+  },
+  settings: { ...OBJECT, aliases: ["overrides"] },
 };
 
 const NODE_RULES: OptionRules<NodeArguments> = {
@@ -91,8 +88,8 @@ const NODE_RULES: OptionRules<NodeArguments> = {
   logger: ANY,
   metrics: withMethods("an object with counter, gauge and histogram methods", "counter"),
   limits: OBJECT,
-  network: strict(withMethods("an object with connect and listen methods", "connect", "listen")),
-  config: { ...INTERNAL, ...strict(matching("a configuration from loadConfig", isConfig)) },
+  network: withMethods("an object with connect and listen methods", "connect", "listen"),
+  config: { ...INTERNAL, ...matching("a configuration from loadConfig", isConfig) },
   values: INTERNAL,
   origins: INTERNAL,
   warnings: INTERNAL,
@@ -100,14 +97,14 @@ const NODE_RULES: OptionRules<NodeArguments> = {
 
 const LIMITS = new OptionChecker<Partial<ReplicationLimits>>(
   Object.fromEntries(
-    Object.keys(DEFAULT_LIMITS).map((name) => [name, strict(COUNT)]),
+    Object.keys(DEFAULT_LIMITS).map((name) => [name, COUNT]),
   ) as OptionRules<ReplicationLimits>,
   optionError,
 );
 
 /**
  * @param own - the rules of the options that only this entry point has
- * @throws ConfigError for an option that cannot be ignored safely
+ * @throws ConfigError for an unknown or invalid option
  */
 export function readArguments<Own extends object>(
   source: unknown,
@@ -119,29 +116,12 @@ export function readArguments<Own extends object>(
   const second = toOptions(more, rules);
   const given = { ...second, ...first, ...withoutUndefined(second) };
   if (first.settings && second.settings) given.settings = { ...first.settings, ...second.settings };
-  if (first.config && !isConfig(given.config)) given.config = first.config;
-  Object.assign(rules, settledRules(given));
   const fallback = toLogger(given.logger) ?? warningLogger();
   const options = new OptionChecker<NodeArguments & Own>(rules, optionError).check(given, fallback);
   if (options.dataDir !== undefined) checkDataDir(options.dataDir, options.dataDir !== source);
   const logger = toLogger(options.logger) ?? fallback;
   if (!options.config && !options.env) checkUnreadEnvironment(overridesOf(options), false, logger);
   return { ...options, logger, limits: withoutUndefined(LIMITS.check(options.limits, logger)) };
-}
-
-/**
- * Earlier releases ignored an application's own keys, such as `db` or `uploadDir`. They cannot stand
- * for a source that is given in another way, so only a misspelling is rejected then.
- */
-function settledRules({
-  config,
-  env,
-  settings,
-}: Partial<NodeArguments>): Partial<OptionRules<ConfigSources>> {
-  const resembles = /^$/;
-  const dataDir = { ...SOURCE_RULES.dataDir, resembles };
-  if (config) return { dataDir, env: ANY, settings: { ...SOURCE_RULES.settings, resembles } };
-  return env?.NORNICDB_DATA_DIR || settings?.data_dir ? { dataDir } : {};
 }
 
 function toOptions(source: unknown, rules: object): Partial<NodeArguments> {
@@ -172,7 +152,7 @@ function overridesOf({ dataDir, settings }: ConfigSources): NonNullable<LoadOpti
 }
 
 const LOAD_OPTIONS = new OptionChecker<SettingsSources & ConfigSources>(
-  { ...SOURCE_RULES, overrides: strict(OBJECT), flags: OBJECT, file: ANY, interfaces: OBJECT },
+  { ...SOURCE_RULES, overrides: OBJECT, flags: OBJECT, file: ANY, interfaces: OBJECT },
   optionError,
 );
 
@@ -250,10 +230,11 @@ function override(config: Config, given: NodeArguments): NodeConfig {
   const overrides = overridesOf(given);
   const loaded = reloadConfig(config, overrides);
   const ignored = [...(given.env ? ["env"] : []), ...(loaded ? [] : Object.keys(overrides))];
-  if (ignored.length > 0) {
-    const text = `${ignored.join(", ")}: ignored beside this configuration; pass it to loadConfig`;
-    given.logger.log("warn", "option_ignored", text);
-  }
+  if (ignored.length > 0)
+    throw optionError(
+      ignored.join(", "),
+      "cannot change this configuration; pass it to loadConfig",
+    );
   return loaded ?? { config };
 }
 

@@ -38,7 +38,6 @@ export const options: readonly Guarantee[] = [
         model[`form-${at}`] = "written";
         await node.stop();
         expect(node.lines).not.toEqual([]);
-        expect(node.logged("option_ignored")).toEqual([]);
       }
     },
   },
@@ -72,29 +71,24 @@ export const options: readonly Guarantee[] = [
     },
   },
   {
-    title: "an option is rejected by name if ignoring it could lose or repeat a write",
+    title: "an unknown or invalid option is rejected by name",
     setup: THREADED,
     async run({ follower }) {
-      const ofWrites = { requstId: "a", requestId: {}, durability: "disk", term: "latest" };
+      const ofWrites = {
+        requstId: "a",
+        requestId: {},
+        durability: "disk",
+        term: "latest",
+        timout: 1,
+      };
       for (const [name, value] of Object.entries(ofWrites))
         await expectRefusal(follower.put("refused", "", { [name]: value }), "INVALID", name);
-      for (const [name, value] of Object.entries({ level: "newest", after: "yesterday" }))
+      for (const [name, value] of Object.entries({
+        level: "newest",
+        after: "yesterday",
+        colour: "red",
+      }))
         await expectRefusal(follower.read({ [name]: value }), "INVALID", name);
-    },
-  },
-  {
-    title: "any other unknown option causes one warning with a suggestion",
-    setup: THREADED,
-    async run(cluster) {
-      const { follower } = cluster;
-      for (const value of ["1", "2"]) {
-        await cluster.put(follower, "warned", value, { timout: 1 });
-        expect(await follower.read({ colour: "red" })).toEqual(cluster.model);
-      }
-      expect(follower.logged("option_ignored")).toEqual([
-        expect.stringMatching(/timout.*timeoutMs/),
-        expect.stringContaining("colour"),
-      ]);
     },
   },
   {

@@ -79,15 +79,11 @@ describe("sources", () => {
     },
   );
 
-  it("ignores an application's own keys where the directory is settled", async () => {
+  it("rejects an application's own keys, and sources beside a finished configuration", async () => {
     const env = { NORNICDB_DATA_DIR: dataDir };
-    const own = { logger: recordingLogger([]), db: {}, uploadDir: "uploads" };
-    const first = await closing(openStateMachine(list, { env }, own));
-    await first.apply("a");
-    await first.close();
-    const more = { ...own, mode: "test", env: "test", config: { port: 1 } };
-    const second = await closing(openStateMachine(list, loadConfig({ env }).config, more));
-    expect(await second.read(({ items }) => items)).toEqual(["a"]);
+    await expect(openStateMachine(list, { env }, { uploadDir: "a" })).rejects.toThrow("uploadDir");
+    const { config } = loadConfig({ env });
+    await expect(openStateMachine(list, config, { env })).rejects.toThrow("pass it to loadConfig");
   });
 
   it("loadConfig reads the file that NORNICDB_CONFIG names, unless it is given one", () => {
@@ -128,9 +124,9 @@ describe("sources", () => {
 
   it("logs to a console by level", async () => {
     const logger = { log: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() };
-    await closing(openStateMachine(list, { dataDir }, { logger, colour: 1 }));
+    await closing(openStateMachine(list, { datadir: dataDir }, { logger }));
     expect(logger.warn.mock.calls).toEqual([
-      [expect.stringMatching(/^colour is ignored/), { event: "option_ignored" }],
+      [expect.stringMatching(/datadir is read as dataDir/), { event: "option_renamed" }],
     ]);
   });
 
@@ -162,7 +158,7 @@ describe("the graph's entry points", () => {
     [openReplicator, { bolt: "127.0.0.1:0" }, "bolt: must be passed to openGraph"],
     [openReplicator, { resolver: () => 0 }, "resolver: must be passed to openGraph"],
     [openGraph, { storage: () => {} }, "storage: must be passed to openReplicator"],
-    [openGraph, { conflictResolver: () => 0 }, "did you mean resolver?"],
+    [openGraph, { conflictResolver: () => 0 }, "conflictResolver: is not an option"],
   ])("refuse an option that they would ignore (%#)", async (open, options, message) => {
     await expect(open({ dataDir, ...options })).rejects.toThrow(message);
   });
@@ -240,10 +236,8 @@ describe("own storage", () => {
     storage.openObjectCatalogue({ path: path.join(dataDir, "objects.db") });
 
   it("a built-in store checks its options", async () => {
-    const lines: LogLine[] = [];
-    const opening = storage.openObjectCatalogue({ pth: dataDir, logger: recordingLogger(lines) });
-    await expect(opening).rejects.toMatchObject({ code: "INVALID", details: { field: "path" } });
-    expect(lines).toMatchObject([{ event: "option_ignored" }]);
+    const opening = storage.openObjectCatalogue({ pth: dataDir });
+    await expect(opening).rejects.toMatchObject({ code: "INVALID", details: { field: "pth" } });
   });
 
   it("a pending rejoin sets its files aside before a function opens them", async () => {
