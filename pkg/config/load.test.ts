@@ -239,14 +239,13 @@ describe("loadConfig", () => {
   });
 
   it.each([
-    [{ FAILOVER_TIMEOUT: 2_000 }, [1_000, 3_000, 2_000]],
+    [{ FAILOVER_TIMEOUT: 10_000 }, [1_000, 3_000, 10_000]],
     [{ FAILOVER_TIMEOUT: 1_000 }, [200, 3_000, 1_000]],
-    [{ LEASE_TTL: 2_000 }, [400, 2_000, 5_000]],
-    [{ CONTACT_TIMEOUT: 30 }, [10, 3_000, 5_000]],
+    [{ LEASE_TTL: 2_000 }, [400, 2_000, 3_000]],
+    [{ CONTACT_TIMEOUT: 30 }, [10, 3_000, 3_000]],
     [{ CONTACT_TIMEOUT: 8_000 }, [1_000, 3_000, 8_000]],
-    [{ HEARTBEAT_MS: 200 }, [200, 3_000, 5_000]],
-    [{ HEARTBEAT_MS: 2_000 }, [2_000, 6_000, 5_000]],
-    [{ HEARTBEAT_MS: 5_000 }, [5_000, 15_000, 25_000]],
+    [{ HEARTBEAT_MS: 200 }, [200, 3_000, 3_000]],
+    [{ HEARTBEAT_MS: 2_000 }, [2_000, 6_000, 6_000]],
   ])("CF-6 a pair with %o has the heartbeat, lease and failover timeout %o", (given, expected) => {
     const { ha } = loadConfig({ env: pairWith(given) }).config;
     expect([ha.heartbeatMs, ha.leaseTtlMs, ha.failoverTimeoutMs]).toEqual(expected);

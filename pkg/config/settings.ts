@@ -483,7 +483,7 @@ export const SETTINGS = {
     "Interval between heartbeats.",
     {
       ...HA,
-      defaultNote: "250 with an arbiter and no other timing set, else 1000 or a value that fits",
+      defaultNote: "250 with an arbiter, else 1000",
     },
   ),
   "cluster.ha.contact_timeout": optional(
@@ -495,7 +495,7 @@ export const SETTINGS = {
     duration({ minMs: 100, maxMs: 10 * MINUTE }),
     "3s",
     "Time without contact after which the primary is considered failed.",
-    { ...HA, defaultNote: "3s with no other timing set, else 5s or a value that fits" },
+    HA,
   ),
   "cluster.ha.auto_failover": setting(
     bool,
@@ -554,7 +554,7 @@ export const SETTINGS = {
     "Duration of the primary's lease. After it expires, the primary keeps writing only while it has in-sync standbys and all of them respond.",
     {
       ...HA,
-      defaultNote: "1.2s with an arbiter and no other timing set, else 3s or a value that fits",
+      defaultNote: "1.2s with an arbiter, else 3s",
     },
   ),
   "cluster.ha.partition_policy": setting(
@@ -609,7 +609,7 @@ export const SETTINGS = {
     timing(10 * MINUTE),
     "250ms",
     "Time for which a leader may serve reads after a successful heartbeat round.",
-    { ...RAFT, defaultNote: "250ms with no other timing set, else 500ms" },
+    RAFT,
   ),
   "cluster.raft.early_election": setting(
     bool,

@@ -1,25 +1,19 @@
 import type { SettingName, Values } from "./settings.js";
 
-/**
- * The defaults that depend on other settings. The short default timings suit only each other. If
- * one is set, the others keep their defaults of 0.4.0, against which that value may have been chosen.
- */
+/** The defaults that depend on other settings. */
 export function tunedDefaults(
   values: Values,
   isSet: (setting: SettingName) => boolean,
 ): Partial<Values> {
-  const hasPairTiming = PAIR_TIMINGS.some(isSet);
-  // Without an arbiter, a shorter lease would only make the primary refuse writes sooner.
-  const hasArbiter = values["cluster.ha.arbiter"] !== "peer";
-  const defaults: Partial<Values> = {
-    ...(hasPairTiming && fittingPairTimings(values, isSet)),
-    ...(!hasPairTiming && hasArbiter && SHORT_PAIR_LEASE),
-    ...(RAFT_TIMINGS.some(isSet) && { "cluster.raft.leader_lease_timeout": 500 }),
-    ...(isSet("cluster.raft.election_timeout") && { "cluster.raft.early_election": false }),
-  };
   const unlessSet = (some: Partial<Values>): Partial<Values> =>
     Object.fromEntries(Object.entries(some).filter(([name]) => !isSet(name as SettingName)));
-  const timings = unlessSet(defaults);
+  // Without an arbiter, a shorter lease would only make the primary refuse writes sooner.
+  const lease = values["cluster.ha.arbiter"] === "peer" ? {} : unlessSet(SHORT_PAIR_LEASE);
+  const timings = unlessSet({
+    ...fittingPairTimings({ ...values, ...lease }, isSet),
+    // An early election would take effect in place of the timeout that the user has chosen.
+    "cluster.raft.early_election": !isSet("cluster.raft.election_timeout"),
+  });
   return { ...timings, ...unlessSet(pairCommitTimeout({ ...values, ...timings })) };
 }
 
@@ -30,30 +24,28 @@ function fittingPairTimings(
 ): Partial<Values> {
   const givenMs = (setting: SettingName): number =>
     (isSet(setting) ? (values[setting] as number | null) : null) ?? Infinity;
-  const failoverMs = givenMs("cluster.ha.failover_timeout");
   const shortestMs = Math.min(
+    givenMs("cluster.ha.failover_timeout"),
     givenMs("cluster.ha.contact_timeout"),
     givenMs("cluster.ha.lease_ttl"),
   );
   let heartbeatMs = values["cluster.ha.heartbeat_ms"];
-  const isTooSlow = failoverMs <= heartbeatMs || shortestMs < HEARTBEATS_MIN * heartbeatMs;
-  if (isTooSlow && !isSet("cluster.ha.heartbeat_ms")) {
-    const fittingMs = Math.floor(Math.min(failoverMs, shortestMs) / HEARTBEATS);
-    heartbeatMs = Math.max(HEARTBEAT_MS_MIN, fittingMs);
-  }
-  const leaseMs = Math.max(values["cluster.ha.lease_ttl"], HEARTBEATS_MIN * heartbeatMs);
+  if (shortestMs < HEARTBEATS_MIN * heartbeatMs && !isSet("cluster.ha.heartbeat_ms"))
+    heartbeatMs = Math.max(HEARTBEAT_MS_MIN, Math.floor(shortestMs / HEARTBEATS));
+  const neededMs = HEARTBEATS_MIN * heartbeatMs;
+  const leaseMs = Math.max(values["cluster.ha.lease_ttl"], neededMs);
   return {
     "cluster.ha.heartbeat_ms": heartbeatMs,
     "cluster.ha.lease_ttl": Math.min(leaseMs, LEASE_MS_MAX),
     "cluster.ha.failover_timeout": Math.max(
-      heartbeatMs < FAILOVER_MS ? FAILOVER_MS : HEARTBEATS * heartbeatMs,
+      values["cluster.ha.failover_timeout"],
       values["cluster.ha.contact_timeout"] ?? 0,
+      neededMs,
     ),
   };
 }
 
-const FAILOVER_MS = 5_000;
-/** The heartbeats in a timeout, if one of the two is derived from the other. */
+/** The heartbeats in the shortest timeout, if their interval is derived from it. */
 const HEARTBEATS = 5;
 /** The heartbeats that the rules require in the lease and in the contact timeout. */
 const HEARTBEATS_MIN = 3;
@@ -71,22 +63,7 @@ function pairCommitTimeout(values: Values): Partial<Values> {
 const PROMOTION_MS = 2_000;
 const COMMIT_MS_MAX = 600_000;
 
-const PAIR_TIMINGS: readonly SettingName[] = [
-  "cluster.ha.heartbeat_ms",
-  "cluster.ha.contact_timeout",
-  "cluster.ha.failover_timeout",
-  "cluster.ha.lease_ttl",
-];
-
-const RAFT_TIMINGS: readonly SettingName[] = [
-  "cluster.raft.election_timeout",
-  "cluster.raft.heartbeat_timeout",
-  "cluster.raft.leader_lease_timeout",
-];
-
 const SHORT_PAIR_LEASE: Partial<Values> = {
   "cluster.ha.heartbeat_ms": 250,
   "cluster.ha.lease_ttl": 1_200,
-  // HA-45: also the promise to a primary of 0.4.0, whose default lease it must cover.
-  "cluster.ha.contact_timeout": 3_000,
 };

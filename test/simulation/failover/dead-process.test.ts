@@ -33,7 +33,7 @@ describe("RA-48 a leader whose process has ended", () => {
   it.each([
     [{ RAFT_LEADER_LEASE_TIMEOUT: "700ms" }, 700, 1_000],
     [{ RAFT_ELECTION_TIMEOUT: "2s" }, 1_900, 3_200],
-    [{ RAFT_ELECTION_TIMEOUT: "2s", RAFT_EARLY_ELECTION: "true" }, 500, 900],
+    [{ RAFT_ELECTION_TIMEOUT: "2s", RAFT_EARLY_ELECTION: "true" }, 250, 650],
     [{ RAFT_EARLY_ELECTION: "false" }, 900, 1_700],
   ])("is replaced as %o says", async (settings, minMs, maxMs) => {
     const pauseMs = await pauseAfterKill(await startRaft({}, settings));
