@@ -3,28 +3,14 @@ import type { StateMachine } from "../replication/ports/index.js";
 import { OWN_KIND, ownKind } from "../wiring/kinds/own.js";
 import type { StateKind } from "../wiring/kinds/state-kind.js";
 
-/** The required methods of `GraphReader`. */
-const GRAPH_READS = [
-  "getNode",
-  "getEdge",
-  "findNodes",
-  "findEdges",
-  "counts",
-  "indexes",
-  "changes",
-];
-
-/**
- * The kind of a state machine that an application passes in. Without a descriptor it may be a
- * built-in store or a wrapper around one, for which no release has required a declaration.
- */
+/** The kind of a state machine that an application passes in. */
 export function kindOf(machine: StateMachine): StateKind {
   const { stateKind } = machine;
   // Release 0.4.0 recorded every state machine with this method as a graph.
   const formerNames = has(machine, "getNode") ? [GRAPH_KIND.name] : [];
   if (typeof stateKind === "object" && stateKind !== null)
     return { ...ownKind(stateKind), formerNames };
-  const isGraph = has(machine, ...GRAPH_READS) || has(machine, "getNode", "path", "committed");
+  const isGraph = stateKind === "graph";
   const kind: StateKind = isGraph ? GRAPH_KIND : { ...undeclaredKind(machine), formerNames };
   const runsUserCode = !has(machine, "writerPort") && !(isGraph && has(machine, "writeOffline"));
   const skipEntry = runsUserCode ? undefined : GRAPH_KIND.unsupported.skipEntry;
@@ -44,6 +30,6 @@ function undeclaredKind({ regions, commandRules }: StateMachine): StateKind {
   return { ...OWN_KIND, storeFile, peerName, unsupported, regionDeps };
 }
 
-function has(machine: StateMachine, ...members: readonly string[]): boolean {
-  return members.every((member) => Reflect.get(machine, member) !== undefined);
+function has(machine: StateMachine, member: string): boolean {
+  return Reflect.get(machine, member) !== undefined;
 }

@@ -44,9 +44,7 @@ export interface Baton extends SavedStream {
 }
 
 export function encodeBaton(baton: Baton): string {
-  // 0.9.0 requires `lostCounters`.
-  const state = JSON.stringify({ ...baton, lostCounters: [] });
-  return `state.${Buffer.from(state).toString("base64url")}`;
+  return `state.${Buffer.from(JSON.stringify(baton)).toString("base64url")}`;
 }
 
 export function decodeBaton(text: string): Baton {

@@ -70,7 +70,7 @@ export function copyParams(params: unknown): SqlParams {
 
 function checkParam(value: unknown, key: number | string): SqlParam {
   if (typeof value === "number") return value;
-  // A peer on 0.9.0 may have better-sqlite3 12, which stores other bytes for a lone surrogate.
+  // UTF-8 has no lone surrogate, so every way of logging the string must replace it alike.
   if (typeof value === "string") return value.toWellFormed();
   if (value === null || value === undefined) return null;
   if (types.isUint8Array(value)) return value;

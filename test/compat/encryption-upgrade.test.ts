@@ -7,7 +7,7 @@ import {
   loopbackAddresses,
   type Topology,
 } from "../../cmd/testing/launcher/index.js";
-import { ENCRYPTION_LEVEL, LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
 import { RegionProxy } from "../harness/faults/region-proxy.js";
 import { healthOf, httpRequest } from "../harness/http-request.js";
 import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
@@ -30,7 +30,7 @@ const PATIENT = { timeout: 30_000, interval: 100 };
 const PLAIN_FRAME = /\{"t":(?!(19|2[0-3]),)\d+,"/;
 
 /** A deployment with a secret, whose processes reach each other through recording relays. */
-async function deploy(topology: Topology, nodes: readonly string[], released: readonly string[]) {
+async function deploy(topology: Topology, nodes: readonly string[]) {
   const ids = topology === PAIR ? ["w", ...nodes] : nodes;
   const bound = await loopbackAddresses(ids);
   const recorded: Buffer[] = [];
@@ -56,9 +56,8 @@ async function deploy(topology: Topology, nodes: readonly string[], released: re
     process: { program: NORNICD },
   });
   onTestFinished(() => cluster.destroy());
-  // 0.9.0 is the last release whose secret only authenticates.
   const program = await buildReleased();
-  for (const id of released) cluster.programs.set(id, program);
+  for (const id of ids) cluster.programs.set(id, program);
   await Promise.all(ids.map((id) => cluster.launch(id)));
   const url = (id: string) => cluster.node(id).url;
   const settle = async () => {
@@ -71,7 +70,6 @@ async function deploy(topology: Topology, nodes: readonly string[], released: re
   await settle();
   return {
     cluster,
-    program,
     url,
     settle,
     /** What the relays have forwarded since the last call. */
@@ -79,22 +77,21 @@ async function deploy(topology: Topology, nodes: readonly string[], released: re
     put: (id: string, key: string) => httpRequest(`${url(id)}/nodes/${key}?timeout=30s`, "PUT", {}),
     level: async (id: string) => (await httpRequest(`${url(id)}/admin/upgrade`)).body.level,
     upgrade: (verb: string) => runNode([NORNICCTL, "--endpoint", url("a"), "upgrade", verb]),
-    async restart(id: string, next = NORNICD) {
+    async restart(id: string) {
       expect(await cluster.kill(id, "SIGTERM")).toBe(0);
-      cluster.programs.set(id, next);
+      cluster.programs.set(id, NORNICD);
       await cluster.launch(id);
     },
   };
 }
 
 it.for(DEPLOYMENTS)(
-  "TR-59 UP-1 $topology.mode: a rolling upgrade with a secret fails no write, and ends encrypted",
+  "TR-59 UP-1 $topology.mode: a rolling upgrade with a secret fails no write, and stays encrypted",
   { ...requires("history"), timeout: 120_000 },
   async ({ topology, nodes }) => {
     const { cluster, url, settle, traffic, put, level, upgrade, restart } = await deploy(
       topology,
       nodes,
-      ["w", ...nodes],
     );
     let written = 0;
     /** Writes through one node until `step` has ended, and once more. No write is retried. */
@@ -117,7 +114,6 @@ it.for(DEPLOYMENTS)(
     };
     await writingTo("a", async () => {});
     await replicated();
-    expect(traffic()).toMatch(PLAIN_FRAME);
 
     for (const id of nodes) {
       await writingTo(id === "a" ? "b" : "a", async () => {
@@ -127,7 +123,6 @@ it.for(DEPLOYMENTS)(
       await replicated();
     }
     if (cluster.find("w")) await writingTo("a", () => restart("w"));
-    traffic();
     await until("every process is ready", async () => {
       const { members } = (await httpRequest(`${url("a")}/admin/upgrade`)).body;
       return members.every(({ state }: { state: string }) => state === "ready");
@@ -148,40 +143,3 @@ it.for(DEPLOYMENTS)(
     }
   },
 );
-
-it("UP-6 TR-60 a new pair stays below level 14 until its witness can encrypt, and then requires that", {
-  ...requires("history"),
-  timeout: 120_000,
-}, async () => {
-  const { cluster, program, url, put, level, upgrade, restart, traffic } = await deploy(
-    PAIR,
-    ["a", "b"],
-    ["w"],
-  );
-  const witness = `witness ${cluster.address("w")}`;
-  expect((await put("a", "first")).status).toBe(201);
-  expect(await level("a")).toBe(ENCRYPTION_LEVEL - 1);
-  expect(await upgrade("status")).toMatchObject({ code: 2 });
-  expect((await upgrade("finish")).err).toContain(`${witness} runs an older version`);
-
-  await cluster.kill("w", "SIGTERM");
-  const refused = await httpRequest(`${url("b")}/admin/upgrade/finish`, "POST", {});
-  expect(refused.text).toContain(`${witness} does not answer`);
-  expect(refused.text).toContain("start the new version on the witness");
-  expect(await level("a")).toBe(ENCRYPTION_LEVEL - 1);
-
-  await cluster.launch("w", { program: NORNICD });
-  await untilWritable(cluster, "a", ["a", "b"]);
-  expect(await upgrade("finish")).toMatchObject({ code: 0 });
-  await expect.poll(() => level("b"), PATIENT).toBe(LEVEL_NEWEST);
-
-  traffic();
-  await restart("w", program);
-  await cluster.kill("b");
-  const logged = cluster.log("b").length;
-  await cluster.launch("b");
-  await expect
-    .poll(() => cluster.log("b").slice(logged), PATIENT)
-    .toContain("which requires encryption");
-  expect(traffic()).not.toMatch(PLAIN_FRAME);
-});

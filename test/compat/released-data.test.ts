@@ -165,6 +165,24 @@ describe.each(releasesFrom("689cf09"))("SQLite transactions of %s are intact", (
   });
 });
 
+describe("the attachments of 9f5e26487 are intact", () => {
+  const unpack = (name: string) => unpackReleased("9f5e26487", name, newDirectory());
+
+  it.each([
+    ["in a data directory", async () => unpack("blobs")],
+    ["after a restore", () => restore(unpack("blobs-backup"))],
+  ])("%s", async (_, directory) => {
+    const db = await open({ dataDir: await directory() });
+    const body = Buffer.alloc(300_000, "a large value \x00\xff", "latin1");
+    const insert = (requestId: string) =>
+      db.execute("INSERT INTO blobs (body) VALUES (?)", [body], { requestId });
+    expect(await insert("order-1")).toMatchObject({ lastInsertRowid: 1, replayed: true });
+    expect(await insert("order-4")).toMatchObject({ lastInsertRowid: 4 });
+    const equal = await db.query("SELECT id FROM blobs WHERE body = ?", [body]);
+    expect(equal).toEqual([1, 2, 3, 4].map((id) => ({ id })));
+  });
+});
+
 it("SM-15 replays a migration of 37652fb that returned a part of the state", async () => {
   const initial = () => ({ outer: { inner: { count: 0 } } });
   const migrate = (state: object) => Object(state).outer.inner;

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
 import { freePorts, loopback } from "../../cmd/testing/launcher/index.js";
 import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
@@ -27,6 +28,7 @@ import { repeated } from "../support/lane-sampling.js";
 import { PLACEMENT } from "./mixed-cluster.js";
 
 const PAGE = 1_000;
+const PORT_WAIT_MS = 90_000;
 const CATCH_UP = { timeout: 120_000, interval: 200 };
 const EDGES =
   "MATCH (a)-[r]->(b) RETURN elementId(r), elementId(a), elementId(b), type(r), properties(r)";
@@ -93,14 +95,15 @@ async function clientAddress(): Promise<string> {
 }
 
 /**
- * Waits for a port that is in use, because member addresses are stored in the fixture and cannot
- * change.
+ * Member addresses are stored in the fixtures, and some lie in the kernel's ephemeral range. Another
+ * test's connection can hold such a port until it has closed and left TIME_WAIT.
  */
 async function start(
   dataDir: string,
   environment: Record<string, string> = {},
   program?: string,
 ): Promise<Node> {
+  const deadlineMs = performance.now() + PORT_WAIT_MS;
   for (;;) {
     try {
       const node = await (program ? startProcess : startNode)(
@@ -117,7 +120,8 @@ async function start(
       running.push(node);
       return node;
     } catch (error) {
-      if (!String(error).includes("EADDRINUSE")) throw error;
+      if (!String(error).includes("EADDRINUSE") || performance.now() > deadlineMs) throw error;
+      await setTimeout(CATCH_UP.interval);
     }
   }
 }
@@ -360,7 +364,7 @@ describe("the raise of old data", () => {
 
   it("UP-8 is asked of a leader on the previous release", requires("history"), async () => {
     const program = await buildReleased();
-    const members = membersOf("d287e9c5", "raft");
+    const members = membersOf("f225e28f", "raft");
     const nodes = await Promise.all(members.map((one) => one(program)));
     const leader = nodes.indexOf(await leaderOf(nodes));
     const [upgraded, silent] = [0, 1, 2].filter((at) => at !== leader);
@@ -372,7 +376,7 @@ describe("the raise of old data", () => {
     await stop(nodes[silent]);
     const refused = await httpRequest(`${nodes[upgraded].url}/nodes/early?timeout=1s`, "PUT", {});
     expect(refused.status, refused.text).toBe(503);
-    expect(refused.text).toMatch(/was not sent.*stays at level 12.*nornicctl upgrade finish/s);
+    expect(refused.text).toMatch(/was not sent.*stays at level 13.*nornicctl upgrade finish/s);
 
     nodes[silent] = await members[silent](program);
     await expectPut(nodes[upgraded], "mixed");
@@ -384,11 +388,8 @@ describe("the raise of old data", () => {
       await stop(nodes[at]);
       nodes[at] = await members[at]();
     }
-    await holds(nodes, "d287e9c5", "raft");
+    await holds(nodes, "f225e28f", "raft");
     const { body } = await httpRequest(`${nodes[0].url}/health`);
-    expect(body.replication.history.inactive).toEqual([
-      expect.stringMatching(/^kept types/),
-      expect.stringMatching(/^required encryption/),
-    ]);
+    expect(body.replication.history.inactive).toEqual([]);
   });
 });

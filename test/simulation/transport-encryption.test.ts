@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from "vitest";
-import { ENCRYPTION_LEVEL } from "../../pkg/replication/ports/index.js";
-import { decodeEnvelope, MessageType, type TransportOptions } from "../../pkg/transport/index.js";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/index.js";
+import { decodeEnvelope, type TransportOptions } from "../../pkg/transport/index.js";
 import { readFixture } from "../compat/formats/fixture.js";
 import {
   codeOf,
@@ -43,7 +43,7 @@ async function exchange(options: Partial<TransportOptions>, altered: readonly st
 const atLevel = (level: number) => ({ format: { current: { level, newest: level } } });
 
 it.each([
-  ["the level that requires it", atLevel(ENCRYPTION_LEVEL)],
+  ["the newest level", atLevel(LEVEL_NEWEST)],
   ["a state machine with a lower newest level", atLevel(3)],
   ["a state machine without levels", {}],
   ["a rotation", { secret: Buffer.from("the secret of next year"), previousSecret: SECRET }],
@@ -52,44 +52,26 @@ it.each([
 });
 
 it("TR-59 without a secret, the frames are plain at every level", async () => {
-  const options = { ...atLevel(ENCRYPTION_LEVEL), secret: undefined, insecure: true };
+  const options = { ...atLevel(LEVEL_NEWEST), secret: undefined, insecure: true };
   expect(await exchange(options)).toEqual({ outcomes: ["answered"], isReadable: true });
 });
 
 it.each([[["a"]], [["b"]], [["a", "b"]]])(
   "TR-59 the handshake fails if the offer of %j is lost on the way",
   async (altered) => {
-    expect(await exchange(atLevel(ENCRYPTION_LEVEL - 1), altered)).toEqual({
-      outcomes: ["REFUSED wrong_secret"],
+    expect(await exchange({}, altered)).toEqual({
+      outcomes: ["REFUSED wrong_version"],
       isReadable: false,
     });
   },
 );
 
-it("TR-60 a connection of 0.9.0 sends nothing once the level has risen, and closes", async () => {
-  const pinned = readFixture("handshake-with-a-secret");
-  const format = { current: { level: 2, newest: 3 } };
-  // With the pinned nonce, the pinned proof is valid.
-  const random = Object.create(sim.random, {
-    bytes: { value: (count: number) => new Uint8Array(count).fill(0x32) },
-  });
-  await sim.run(sim.node("n2", { format, random }).listen(echo));
-  const old = await sim.raw("n2");
-  for (const type of [MessageType.hello, MessageType.auth, MessageType.ping]) {
-    if (type === MessageType.ping) format.current = { level: ENCRYPTION_LEVEL, newest: 99 };
-    old.stream.write(pinned.get(`n1 sends type ${type}`) as Buffer);
-    await sim.time.advance(50);
-  }
-  await sim.time.advance(1_000);
-  expect([old.bodies.length, old.closed(), sim.rejected]).toEqual([2, true, []]);
-});
-
 it("TR-60 refuses a command of 0.9.0, which claims to support every level", async () => {
-  await sim.run(sim.node("n2", atLevel(ENCRYPTION_LEVEL)).listen(echo));
+  await sim.run(sim.node("n2", atLevel(LEVEL_NEWEST)).listen(echo));
   const hello = readFixture("handshake-with-a-secret").get("n1 sends type 19") as Buffer;
   const { type, payload } = decodeEnvelope(hello.subarray(4));
   const old = await sim.raw("n2");
   old.stream.write(frame(type, { ...Object(payload), level: 1, newest: 2 ** 31 }));
   await sim.time.advance(50);
-  expect(old.bodies).toEqual([expect.stringContaining("requires encryption")]);
+  expect(old.bodies).toEqual([expect.stringContaining("upgrade every node to 0.10.0 first")]);
 });

@@ -106,7 +106,7 @@ describe("mixed versions", () => {
   });
 
   describe("TR-61 a peer of an earlier release", () => {
-    /** The handshake as 0.8.0 and 0.9.0 send it. They differ only in `newest`. */
+    /** The handshake of a release without a secret, apart from its traits. */
     const helloOf = (traits: string) =>
       `{"t":19,"p":{"min":1,"max":1,"cluster":"c1","node":"c","expect":"","lane":"normal","nonce":"31","secret":false,"instance":"i"${traits}}}`;
     const replyOf = (traits: string) =>
@@ -122,7 +122,7 @@ describe("mixed versions", () => {
       kind: name === undefined ? undefined : { name, describe: String },
     });
     const graph = nodeOf(12, LEVEL_NEWEST, "graph");
-    const step = /before 0\.9\.0.*upgrade every node to 0\.9\.0 first, or stop all nodes/;
+    const step = /before 0\.10\.0.*upgrade every node to 0\.10\.0 first, or stop all nodes/;
     const OF_0_8 = ',"level":12,"newest":12,"kind":"graph"';
     const OWN = ',"level":8,"newest":8,"kind":"custom"';
 
@@ -142,7 +142,8 @@ describe("mixed versions", () => {
       ["0.1.0", nodeOf(1, LEVEL_NEWEST, "graph"), "", step],
       ["0.3.0", nodeOf(7, LEVEL_NEWEST, "graph"), ',"level":7,"newest":7', step],
       ["0.8.0", graph, OF_0_8, step],
-      ["0.9.0 at level 12", graph, ',"level":12,"newest":13,"kind":"graph"', undefined],
+      ["0.9.0", graph, ',"level":13,"newest":13,"kind":"graph"', step],
+      ["0.10.0 at level 13", graph, ',"level":13,"newest":14,"kind":"graph"', undefined],
       ["an own state machine", nodeOf(8, 8, "custom"), OWN, undefined],
       ["an own state machine with less", nodeOf(8, 9, "custom"), OWN, /needs format level 9/],
       ["an own state machine, for a command", nodeOf(1, 2 ** 31), OWN, undefined],

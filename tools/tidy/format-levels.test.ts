@@ -4,9 +4,8 @@ import { readSources } from "./sources.js";
 /** A test of a feature, or a comparison with a named format level. */
 const COMPARISON =
   /\bisFeatureEnabled\(|[<>]=? (?:[A-Z_]+_LEVEL|LEVEL_[A-Z]+)\b|\bformat(?:\(\))?\??\.level [<>]=? \d/;
-/** These levels are above the floor, so writes still depend on them. */
-const CURRENT =
-  /\b(?:ATTACHMENTS_LEVEL|ATTEMPTS_LEVEL|CHECKSUMS_LEVEL|CUTS_LEVEL|ENCRYPTION_LEVEL|GUARD_DIRECTORY_LEVEL|LEVEL_NEWEST|REFUSAL_LEVEL|SERVED_LISTS_LEVEL|SUBSECONDS_LEVEL)\b/;
+/** These levels are above the floor, or limit what an application's own state machine can use. */
+const CURRENT = /\b(?:ATTEMPTS_LEVEL|CHECKSUMS_LEVEL|GUARD_DIRECTORY_LEVEL|LEVEL_NEWEST)\b/;
 
 const MAY_COMPARE: readonly RegExp[] = [
   /\/migrations\//,
@@ -19,8 +18,6 @@ const MAY_COMPARE: readonly RegExp[] = [
   /^pkg\/state-machine\/(machine-state|defined-state-machine)\.ts$/,
   // What runs until the raise, or for an application's state machine with a lower level.
   /^pkg\/replication\/(upgrade\/|history\/node-history\.ts$|multi-region\/mode\.ts$)/,
-  // `hasReached`, for the features above the floor.
-  /^pkg\/database\/service\/create-service\.ts$/,
 ];
 
 const comparing = readSources(["pkg", "cmd"], /(?<!\.test)\.ts$/)

@@ -22,9 +22,9 @@ export async function upgradeFinish(client: Client): Promise<CommandResult> {
 /** The version of an application's state machine: the one in force, and each member's. */
 function versionRows({ version, members }: Json): string[][] {
   if (typeof version !== "number") return [];
-  const supported = list(members)
-    .filter(({ role }) => role !== "witness")
-    .map((one) => `${show(one.node)} has ${show(one.newestVersion ?? "unknown")}`);
+  const supported = list(members).map(
+    (one) => `${show(one.node)} has ${show(one.newestVersion ?? "unknown")}`,
+  );
   return [["state machine version", `${version} (${supported.join(", ")})`]];
 }
 

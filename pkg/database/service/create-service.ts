@@ -21,7 +21,7 @@ import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
 import type { Random } from "../../runtime/index.js";
 import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
 import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
-import { isFeatureEnabled, LEVEL_FLOOR } from "../../storage/apply/format-level.js";
+import { LEVEL_FLOOR } from "../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
 import { CommandSizeError } from "../../storage/graph/command-size-error.js";
 import {
@@ -36,7 +36,6 @@ import { validateOperations } from "../../storage/graph/validate.js";
 import type {
   ConflictReads,
   EdgeQuery,
-  LevelFeature,
   NodeQuery,
   Operation,
   OperationResult,
@@ -111,7 +110,6 @@ class NodeService extends NodeAdminService implements Service {
   /** True in an active-active region with a memory budget. */
   readonly #budgetsHistory: boolean;
   /** The highest level seen in local storage. Levels never decrease, and asking costs a thread hop. */
-  #level = 0;
 
   constructor(deps: ServiceDeps) {
     const { storage, replicator, timers, metrics } = deps;
@@ -201,12 +199,6 @@ class NodeService extends NodeAdminService implements Service {
       if (!isRetried) this.writeMetrics.failed(error);
       throw error;
     }
-  }
-
-  async hasReached(feature: LevelFeature): Promise<boolean> {
-    if (!isFeatureEnabled(feature, this.#level))
-      this.#level = Math.max(this.#level, (await this.#deps.storage.format?.())?.level ?? 0);
-    return isFeatureEnabled(feature, this.#level);
   }
 
   getNode(id: string, options?: ReadOptions) {

@@ -47,7 +47,6 @@ export {
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
-export { withTypesOf } from "../../storage/graph/kept-types.js";
 export type {
   Change,
   GraphEdge,

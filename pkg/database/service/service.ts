@@ -10,7 +10,6 @@ import type {
   GraphCounts,
   GraphEdge,
   GraphNode,
-  LevelFeature,
   NodeQuery,
   Operation,
   OperationResult,
@@ -137,9 +136,6 @@ export interface Service extends AdminService {
   beginUsers(actor: Principal | undefined, options?: UserTransactionOptions): UserTransaction;
   /** Starts to apply user changes from other nodes to open connections. Call once. */
   watchUsers(): void;
-
-  /** Whether this node has applied the format level of the feature. It asks no other node. */
-  hasReached(feature: LevelFeature): Promise<boolean>;
 
   getNode(id: string, options?: ReadOptions): Promise<ReadResult<GraphNode | undefined>>;
   getEdge(id: string, options?: ReadOptions): Promise<ReadResult<GraphEdge | undefined>>;

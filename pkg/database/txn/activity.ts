@@ -17,8 +17,8 @@ export interface SessionClient {
 export interface Activity extends SessionClient {
   /** Unique in the cluster. That of a SQL connection changes with each of its transactions. */
   readonly id: string;
-  /** Never changes, so it labels session-level locks, and signals a busy connection. 0.9.0 omits it. */
-  readonly sessionId?: string;
+  /** Never changes, so it labels session-level locks, and signals a busy connection. */
+  readonly sessionId: string;
   readonly state: "active" | "idle" | "idle in transaction";
   /** The running statement, or the last one. Parameter values are never recorded. */
   readonly statement: string;

@@ -13,13 +13,9 @@ import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind
 
 const PROTECTIONS: readonly LevelProtection[] = [
   {
-    level: 14,
-    text: "kept types: a value that HTTP writes back can lose its type, unless the request names the version that it read",
-  },
-  {
-    level: 14,
+    level: 15,
     modes: ["multi_region"],
-    text: "tested preconditions: conditional writes of two active regions can both succeed without a listed conflict",
+    text: "manual resolution: under conflict_strategy manual, an assignment or another resolution can end a conflict",
   },
 ];
 

@@ -52,8 +52,6 @@ export interface UpgradeStatus {
   readonly newest: number;
   readonly members: readonly {
     readonly node: string;
-    /** A pair's witness is listed until the format level requires encryption. */
-    readonly role?: "witness";
     /**
      * Whether the member can be upgraded. `ready`: yes. `old`: it runs an older release. `silent`:
      * it did not respond.

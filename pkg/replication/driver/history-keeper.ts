@@ -77,8 +77,6 @@ export class HistoryKeeper {
     return {
       history: encodeHistory(history.current()),
       last_write: lastWriteOf(log),
-      // 0.9.0 requests entries only if this is set.
-      serves_entries: true,
     };
   }
 

@@ -9,22 +9,10 @@ import type { AdminResult, Handlers, ModeHealth, SettleRead } from "../mode/mode
 import type { CoreRequest } from "../mode/tickets.js";
 import type { WriteCondition } from "../mode/write-queue.js";
 import { type HandoverCause, PeerMode } from "../peers/peer-mode.js";
-import {
-  type Entry,
-  FIRST_FORMAT,
-  MessageType,
-  type PeerConnection,
-  type PeerMessage,
-} from "../ports/index.js";
+import { type Entry, MessageType, type PeerConnection, type PeerMessage } from "../ports/index.js";
 import { isLocalLevel, type ReadLevel } from "../replicator.js";
 import type { RequestsOf } from "../requests.js";
 import { SALVAGE_READ_BYTES } from "../salvage/salvage-files.js";
-import {
-  arbiterCeiling,
-  type Founding,
-  type LinkedClusters,
-  witnessFormats,
-} from "../upgrade/index.js";
 import { type Done, flagOf, toAdminResult } from "./admin-commands.js";
 import { AppliedWaits } from "./applied-waits.js";
 import { arbiterRehearsal } from "./arbiter-rehearsal.js";
@@ -333,15 +321,6 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
   protected override rehearsals(): readonly Rehearsal[] {
     const primaryEpoch = this.host.state().follow?.epoch ?? 0;
     return [...super.rehearsals(), arbiterRehearsal(this.#deps.arbiter, primaryEpoch)];
-  }
-
-  protected override linkedFormats(): ReturnType<LinkedClusters> {
-    return witnessFormats(this.#deps.arbiter, this.#deps.level?.current ?? FIRST_FORMAT);
-  }
-
-  /** The first primary has acquired its lease, so it knows the witness's release. */
-  protected override founding(): Founding {
-    return { ...super.founding(), ceiling: () => arbiterCeiling(this.#deps.arbiter) };
   }
 
   protected override position() {

@@ -1,6 +1,6 @@
 import { problem } from "../catalogue.js";
 import type { HistoryConflict, HistoryHealth, PeerHealth } from "../health-types.js";
-import { ENCRYPTION_LEVEL, type FormatInfo, LEVEL_FLOOR } from "../ports/index.js";
+import { type FormatInfo, LEVEL_FLOOR } from "../ports/index.js";
 import { byCommand, type HealthProblem } from "../problem.js";
 import type { Mode } from "../replicator.js";
 import type { History } from "./history.js";
@@ -48,11 +48,6 @@ export interface LevelProtection {
 
 const PROTECTIONS: readonly LevelProtection[] = [
   { level: LEVEL_FLOOR, text: `format level ${LEVEL_FLOOR}, at which this version writes` },
-  {
-    level: ENCRYPTION_LEVEL,
-    modes: ["ha_standby", "raft", "multi_region"],
-    text: "required encryption: with a cluster secret, a connection with a 0.9.0 process is readable",
-  },
 ];
 
 export interface HistoryStatus {

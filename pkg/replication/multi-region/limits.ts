@@ -39,8 +39,6 @@ export const REGION_STREAM_LIMITS = {
   /** One request of that transfer compares this many pages, or ends once this many entities differ. */
   deltaPagesMax: 32,
   deltaEntitiesMax: 256,
-  /** How long a readmission waits for this region to follow the other one's format level. */
-  followMsMax: 3_000,
   /** The pages of entities that one periodic round compares with each region. */
   verifyPages: 20,
   /** A page ends at this many keys, or after this time on a busy store. */

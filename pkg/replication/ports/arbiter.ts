@@ -1,5 +1,4 @@
 import type { NodeId, Term } from "../../base/index.js";
-import type { PeerConnection } from "./transport.js";
 
 /** The arbiter's lease record for one cluster. */
 export interface LeaseRecord {
@@ -104,8 +103,6 @@ export interface Arbiter {
    * record. It changes neither the record nor the lease.
    */
   rehearse?(): Promise<LeaseRecord>;
-  /** The connection to the arbiter, if that is a witness. */
-  readonly witness?: Pick<PeerConnection, "address" | "canEncrypt">;
   /** Whether `rehearse` is a large share of the arbiter's work, and should run less often. */
   readonly isRehearsalCostly?: boolean;
   /**

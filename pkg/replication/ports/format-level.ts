@@ -29,9 +29,6 @@ export const VERSIONS_LEVEL = 8;
 /** The first format level with stricter checks of an application's code. */
 export const APPLY_CHECKS_LEVEL = 9;
 
-/** The first format level at which a connection that uses the cluster secret must be encrypted. */
-export const ENCRYPTION_LEVEL = 14;
-
 /** The highest level that this version can apply. New clusters start at it. */
 export const LEVEL_NEWEST: number = 15;
 

@@ -33,7 +33,6 @@ export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.
 export {
   type ApplicationRules,
   decodeLevel,
-  ENCRYPTION_LEVEL,
   encodeLevel,
   FIRST_FORMAT,
   type FormatInfo,

@@ -71,8 +71,11 @@ export interface StateMachine {
    * commands are opaque and no database code is loaded.
    */
   readonly commandRules?: "graph" | "none" | undefined;
-  /** Declares the name, files and command rules of the state. It takes precedence over `commandRules`. */
-  readonly stateKind?: StateKindDescriptor | undefined;
+  /**
+   * Declares the name, files and command rules of the state. It takes precedence over `commandRules`.
+   * The graph's stores declare `graph`, as does a wrapper that passes all their members on.
+   */
+  readonly stateKind?: StateKindDescriptor | "graph" | undefined;
   /**
    * Record-level access for comparing and repairing replicas. If undefined, replicas are compared
    * only by their shard checksums (`digest`).

@@ -100,8 +100,6 @@ export interface PeerAddress {
 
 export interface PeerConnection {
   readonly address: string;
-  /** Whether the peer's release can encrypt, as of the last handshake for urgent calls. */
-  readonly canEncrypt?: boolean | undefined;
   /** Why the handshake fails, while the peer responds but does not admit this node. */
   readonly refusal?: string | undefined;
   isConnected(): boolean;

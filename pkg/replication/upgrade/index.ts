@@ -7,4 +7,3 @@
 export { FormatLevelCache } from "./format-level-cache.js";
 export { type Founding, InitialLevel, isNewLog } from "./initial-level.js";
 export { FORMAT_QUERY, type LinkedClusters, reportedFormat, Upgrade } from "./upgrade.js";
-export { arbiterCeiling, witnessFormats } from "./witness-format.js";

@@ -14,7 +14,7 @@ import { negotiateRules } from "./application-rules.js";
 const POLL_MS = 200;
 const SCAN_BYTES = 65_536;
 const RAISED =
-  "[replication] Raised the format level of the stored data; releases before 0.9.0 can no longer open it";
+  "[replication] Raised the format level of the stored data; releases before 0.10.0 can no longer open it";
 
 /** A member or another region. */
 export interface FormatSource {

@@ -6,7 +6,6 @@ import type { Write } from "../mode/tickets.js";
 import { decodeLevel, type FormatInfo } from "../ports/index.js";
 import { FormatLevelCache } from "./format-level-cache.js";
 import { Upgrade } from "./upgrade.js";
-import { witnessFormats } from "./witness-format.js";
 
 const NEW = { level: 1, newest: 2 };
 const OLD = new ReplicationError("CONFLICT", 'mode raft has no "format"');
@@ -106,19 +105,5 @@ it.each([2, 3])(
       await settle();
     }
     expect(proposed.map(({ payload }) => decodeLevel(payload)?.level)).toEqual([2]);
-  },
-);
-
-it.each([
-  [13, 14, [13]],
-  [13, 15, [13]],
-  [2, 13, []],
-  [14, 15, []],
-])(
-  "UP-6 from level %i to %i, an older witness counts only if encryption becomes required",
-  async (level, newest, reported) => {
-    const arbiter = { witness: { address: "w:1", canEncrypt: false }, read: async () => Object() };
-    const formats = await witnessFormats(arbiter, { level, newest });
-    expect(formats.map(({ response }) => Object(response).newest)).toEqual(reported);
   },
 );

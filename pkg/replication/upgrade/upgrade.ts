@@ -24,13 +24,12 @@ export interface MemberResponse {
 
 export interface LinkedFormat {
   readonly name: string;
-  readonly role?: "witness";
   readonly response: FormatInfo | ReplicationError;
 }
 
 /**
  * Asks each linked cluster (another cluster that receives this one's writes) for the highest format
- * level that all its members support. A pair asks its witness.
+ * level that all its members support.
  */
 export type LinkedClusters = (timeoutMs: number) => Promise<readonly LinkedFormat[]>;
 
@@ -65,7 +64,6 @@ type ToLeader = (command: AdminCommand) => Promise<JsonValue>;
 
 interface MemberFormat {
   readonly node: string;
-  readonly role?: "witness";
   /**
    * Whether the member supports the new format level (`ready`), runs an older release (`old`) or
    * did not respond (`silent`).
@@ -79,7 +77,7 @@ interface MemberFormat {
 }
 
 /**
- * UP-1 to UP-6: coordinates rolling upgrades. The leader raises the format level with a log entry
+ * UP-1 to UP-5: coordinates rolling upgrades. The leader raises the format level with a log entry
  * once every member supports the new level.
  */
 export class Upgrade {
@@ -228,7 +226,7 @@ export class Upgrade {
       throw new ReplicationError(
         "CONFLICT",
         `the format stays at level ${format.level}: ${reasons.join("; ")}`,
-        { hint: remedyFor(missing, neighbours) },
+        { hint: remedyFor(neighbours) },
       );
     }
     if (toLeader !== undefined) return toLeader(FINISH);
@@ -252,10 +250,7 @@ export class Upgrade {
     return {
       format,
       members: [own, ...others].sort((a, b) => (a.node < b.node ? -1 : 1)),
-      neighbours: linked.map(({ name, role, response }) => ({
-        ...toMember(name, response, format.newest),
-        ...(role && { role }),
-      })),
+      neighbours: linked.map(({ name, response }) => toMember(name, response, format.newest)),
     };
   }
 }
@@ -282,11 +277,8 @@ interface FormatSurvey {
   readonly neighbours: readonly MemberFormat[];
 }
 
-function remedyFor(missing: readonly MemberFormat[], neighbours: readonly MemberFormat[]): string {
-  if (missing.some(({ role }) => role === "witness"))
-    return "start the new version on the witness and on every member";
-  const hasRegions = neighbours.some(({ role }) => role === undefined);
-  const lost = hasRegions ? ", or nornicctl region give-up a lost region" : "";
+function remedyFor(neighbours: readonly MemberFormat[]): string {
+  const lost = neighbours.length > 0 ? ", or nornicctl region give-up a lost region" : "";
   return `start the new version on every member, or remove it from the cluster${lost}`;
 }
 

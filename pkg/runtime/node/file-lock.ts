@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
@@ -53,9 +52,8 @@ export function takeFileLock(path: string): FileLock {
   };
 }
 
-/** 0.9.0 ignores a record without `pid` and `token`. */
 function writeHolder(path: string): void {
-  const record = { pid: process.pid, token: randomBytes(8).toString("hex"), holder: thisProcess() };
+  const record = { holder: thisProcess() };
   rmSync(path, { force: true });
   writeFileSync(path, JSON.stringify(record), { mode: 0o600, flag: "wx" });
 }

@@ -117,18 +117,6 @@ describe("lock", () => {
     fs.lock(path).release();
   });
 
-  test("RT-5 the record has the fields that 0.9.0 requires", () => {
-    const path = join(folder, "lock");
-    const lock = fs.lock(path);
-    const owner = JSON.parse(readFileSync(path, "utf8"));
-    expect(owner).toMatchObject({
-      pid: process.pid,
-      token: expect.stringMatching(/^[0-9a-f]{16}$/),
-      holder: { pid: process.pid },
-    });
-    lock.release();
-  });
-
   test("RT-5 a live process keeps its lock; killed, it loses it (FC-041)", async () => {
     const path = join(folder, "lock");
     const child = spawn(process.execPath, ["-e", "setInterval(() => {}, 1000); console.log('up')"]);

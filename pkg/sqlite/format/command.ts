@@ -21,7 +21,6 @@ import {
 import type { Batch, ROLLED_BACK } from "./batch.js";
 import { type FlagChanges, isFlagChanges } from "./client-flags.js";
 import {
-  ATTACHMENTS_LEVEL,
   type ConnectionState,
   type Counters,
   decodeExecution,
@@ -127,16 +126,16 @@ export function senderVersion(data: Buffer): string {
   return `${data[SEED_BYTES + 1]}.${data[SEED_BYTES + 2]}.${data[SEED_BYTES + 3]}`;
 }
 
-/** @param level - the format level that the sender has applied */
+/** @param packs - large values become attachments, as a client sends them */
 export function encodeCommand(
   header: Buffer,
   body: CommandBody,
   chunk?: Uint8Array,
-  level = 0,
+  packs = false,
 ): Buffer {
   if (chunk !== undefined)
     return Buffer.concat([header, Buffer.from(`${stringify(body)}\n`), chunk]);
-  const mayPack = level >= ATTACHMENTS_LEVEL && PACKED_KINDS.includes(body[0]);
+  const mayPack = packs && PACKED_KINDS.includes(body[0]);
   const packed = mayPack ? pack(body) : stringify(body);
   if (typeof packed !== "string") return Buffer.concat([header, packed]);
   const data = Buffer.allocUnsafe(HEADER_BYTES + Buffer.byteLength(packed));
@@ -156,12 +155,11 @@ export function commandChecksum(data: Buffer): number {
   return crc32(data.subarray(HEADER_BYTES));
 }
 
-/** Also true for a retry across `ATTACHMENTS_LEVEL`, which encodes the same command differently. */
+/** Also true for the retry of a command that was logged without attachments, below level 14. */
 export function hasChecksum(data: Buffer, checksum: number): boolean {
   if (commandChecksum(data) === checksum) return true;
   const { body, chunk } = decodeCommand(SQLITE_COMMAND, data) as SqliteCommand;
-  const level = isPackedCommand(data) ? 0 : ATTACHMENTS_LEVEL;
-  const other = encodeCommand(data.subarray(0, HEADER_BYTES), body, chunk, level);
+  const other = encodeCommand(data.subarray(0, HEADER_BYTES), body, chunk, !isPackedCommand(data));
   return commandChecksum(other) === checksum;
 }
 

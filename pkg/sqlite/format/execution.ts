@@ -14,9 +14,6 @@ import type { Packed, SqlParams } from "../values.js";
 /** The first format level with such commands, and with connections. */
 export const EXECUTE_FIRST_LEVEL = 9;
 export const EXECUTED_COMMAND = 130;
-/** The first format level at which commands and steps can have attachments; see `pack`. */
-export const ATTACHMENTS_LEVEL = 14;
-
 const PREFIX_BYTES = 5;
 const DEFLATE_BYTES_MIN = 64 * 1024;
 const NEWLINE = 0x0a;

@@ -12,9 +12,8 @@ export type BeginRequest = {
   readonly kind: "begin";
   readonly id: string;
   readonly state: ConnectionState;
-  /** The low byte of the caller's zone. */
-  readonly zone?: TimeZone;
-  readonly exactZone?: TimeZone;
+  /** The caller's zone. */
+  readonly exactZone: TimeZone;
   /** How long to wait for the write lock. */
   readonly waitMs: number;
   /** How long each statement may run. */
@@ -37,7 +36,7 @@ export type Grant = {
 };
 
 /** Begins the transaction of a `Grant` on the writer of the caller's node. */
-export type LocalBegin = Pick<BeginRequest, "id" | "state" | "zone"> &
+export type LocalBegin = Pick<BeginRequest, "id" | "state" | "exactZone"> &
   Pick<Grant, "granted" | "engine"> & {
     /** Added to this node's clock, so that `'now'` is the leader's time. */
     readonly clockOffsetMs: number;

@@ -1,5 +1,5 @@
 /**
- * The low byte is in the header of a command, and is all that 0.8.0 knows. For a zone other than UTC,
+ * The low byte is in the header of a command. For a zone other than UTC,
  * it encodes the offsets of 2025, and the higher bits are a checksum of all its transitions.
  */
 export type TimeZone = number;
@@ -15,9 +15,4 @@ export function zoneByte(zone: TimeZone): TimeZone {
 
 export function withTransitions(byte: TimeZone, checksum: number): TimeZone {
   return byte + BYTE_VALUES * (checksum + 1);
-}
-
-/** A caller that runs 0.8.0 sends only the byte. */
-export function isSameZone(caller: TimeZone, own: TimeZone): boolean {
-  return caller === own || caller === zoneByte(own);
 }

@@ -11,7 +11,7 @@ import { READ_OPTIONS, WRITE_OPTIONS } from "../../replication/options/call-opti
 import type { HealthProblem } from "../../replication/problem.js";
 import type { ApplyOptions, ReadLevel } from "../../replication/replicator.js";
 import type { Random, RuntimeDeps } from "../../runtime/index.js";
-import { BaseNode, type Fence, type ReadyOptions } from "../../state-machine/node-handle.js";
+import { BaseNode, type Fence } from "../../state-machine/node-handle.js";
 import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
 import { Watchers } from "../../state-machine/watchers.js";
 import { Importer } from "../adoption/importer.js";
@@ -101,7 +101,7 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     this.path = machine.file;
     this.#deps = deps;
     this.floor = new FloorGate({ ...deps, format: () => machine.format() });
-    this.#sender = new Sender(replicator, header, () => machine.format().level);
+    this.#sender = new Sender(replicator, header);
     this.#outerWrites = new OuterWrites(deps.timers);
     this.importer = new Importer({ ...deps, floor: this.floor, sender: this.#sender });
     this.#setup = new Setup({ ...deps, sender: this.#sender });
@@ -171,13 +171,9 @@ export class SqliteNode extends BaseNode<InteractiveWrites> implements SqliteHan
     return this.#deps.machine.format().version;
   }
 
-  override async ready(options?: ReadyOptions): Promise<void> {
-    if (options !== undefined) return super.ready(options);
-    // Programs written for 0.4.0 await this before they start the other nodes.
-    await this.#ready.promise;
-    await super.ready({ timeoutMs: SQLITE_LIMITS.openWaitMs }).catch((error: ReplicationError) => {
-      if (error.code !== "NO_LEADER") throw error;
-    });
+  /** Resolves when the adoption and the migrations are applied, even if the node has no leader. */
+  get setUp(): Promise<void> {
+    return this.#ready.promise;
   }
 
   override pendingSetup(): string | undefined {

@@ -22,7 +22,7 @@ import {
   type StatementRequest,
   type StatementResponse,
 } from "../format/gate-protocol.js";
-import { type TimeZone, zoneByte } from "../format/time-zone.js";
+import type { TimeZone } from "../format/time-zone.js";
 import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
 import { pack, parse, type SqlParams, stringify } from "../values.js";
 import type { ConnectionDeps } from "./deps.js";
@@ -208,7 +208,7 @@ export class LeaderTransaction {
     this.#keepAlive(id);
     // The leader looks up a request id. A timeout is for one statement, and a commit would repeat all.
     const isLocal = requestId === null && timeoutMs === 0 && signal === undefined;
-    const fields = { id, state, zone: zoneByte(zone), exactZone: zone };
+    const fields = { id, state, exactZone: zone };
     const request: BeginRequest = { kind: "begin", ...fields, waitMs, timeoutMs, requestId };
     // WG-5: the wait can exceed `waitMs`. Without a timeout, it lasts while the leader responds.
     const limitMs = Math.max(timeoutMs || SQLITE_LIMITS.statementMsMax, waitMs + RESPONSE_MS);
@@ -228,7 +228,7 @@ export class LeaderTransaction {
     }
     const { granted, engine, wallMs, isRemote } = response;
     const clockOffsetMs = isRemote ? wallMs - clock.wallMs() : 0;
-    const begin = { id, state, zone, granted, engine, clockOffsetMs };
+    const begin = { ...fields, granted, engine, clockOffsetMs };
     this.#leaderId = replicator.leaderId();
     this.#place = { name: "granted", begin, isRemote };
     this.#begun = { commandIndex: granted.index, isDuplicate: false };

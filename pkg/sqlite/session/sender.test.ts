@@ -16,7 +16,7 @@ it.each([
     if (attempts.push(String(data)) > 1) return { result: "[0,null]" };
     throw new ReplicationError(DISPLACED.code, DISPLACED.message);
   };
-  const sender = new Sender({ apply } as unknown as Replicator, Buffer.alloc(0), () => 13);
+  const sender = new Sender({ apply } as unknown as Replicator, Buffer.alloc(0));
   const outcomes = await Promise.allSettled(
     calls.map((one) => sender.send(Buffer.from(one), {}, claim)),
   );
@@ -24,18 +24,12 @@ it.each([
   expect(outcomes[0]?.status).toBe(expected.includes("a") ? "fulfilled" : "rejected");
 });
 
-it.each([
-  [13, 14],
-  [14, 13],
-])(
-  "accepts at level %i the retry of a large write of level %i, but not another",
-  async (now, first) => {
-    const header = Buffer.alloc(HEADER_BYTES);
-    const body = (fill: number) => ["sql", [["SELECT ?", [Buffer.alloc(2_000, fill)]]]] as const;
-    const checksum = commandChecksum(encodeCommand(header, body(1), undefined, first));
-    const apply = async () => ({ replayed: true, result: `[${checksum},7]` });
-    const sender = new Sender({ apply } as unknown as Replicator, header, () => now);
-    expect(await sender.send(sender.encode(body(1)))).toMatchObject({ result: 7 });
-    await expect(sender.send(sender.encode(body(2)))).rejects.toThrow("used for another request");
-  },
-);
+it("accepts the retry of a large write that was logged without attachments, but not another", async () => {
+  const header = Buffer.alloc(HEADER_BYTES);
+  const body = (fill: number) => ["sql", [["SELECT ?", [Buffer.alloc(2_000, fill)]]]] as const;
+  const checksum = commandChecksum(encodeCommand(header, body(1)));
+  const apply = async () => ({ replayed: true, result: `[${checksum},7]` });
+  const sender = new Sender({ apply } as unknown as Replicator, header);
+  expect(await sender.send(sender.encode(body(1)))).toMatchObject({ result: 7 });
+  await expect(sender.send(sender.encode(body(2)))).rejects.toThrow("used for another request");
+});

@@ -33,17 +33,14 @@ export class Sender {
   beforeCommit: (() => Promise<void> | undefined) | undefined;
   readonly #replicator: Replicator;
   readonly #header: Buffer;
-  readonly #level: () => number;
   /** Counts the writes without a claim. Those with one come from connections, one at a time. */
   #pipelined = 0;
   readonly #idPrefix: string;
   #ids = 0;
 
-  /** @param level - the format level that this node has applied */
-  constructor(replicator: Replicator, header: Buffer, level: () => number) {
+  constructor(replicator: Replicator, header: Buffer) {
     this.#replicator = replicator;
     this.#header = header;
-    this.#level = level;
     this.#idPrefix = createHash("sha256").update(header).digest("base64").slice(0, 12);
   }
 
@@ -54,7 +51,7 @@ export class Sender {
   }
 
   encode(body: CommandBody, chunk?: Uint8Array, zone = ownTimeZone()): Buffer {
-    const data = encodeCommand(this.#header, body, chunk, this.#level());
+    const data = encodeCommand(this.#header, body, chunk, true);
     setCallerZone(data, zone);
     if (data.length <= COMMAND_DATA_BYTES_MAX) return data;
     throw new ReplicationError(

@@ -4,7 +4,7 @@ import { type Connection, connect, type Statement } from "../file/connection.js"
 import { notUtcError, probeTimeZone, TIME_ZONE_LEVEL } from "../file/time-zone.js";
 import { SEED_BYTES } from "../format/command.js";
 import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { isSameZone, type TimeZone, UNKNOWN_ZONE, UTC } from "../format/time-zone.js";
+import { type TimeZone, UNKNOWN_ZONE, UTC } from "../format/time-zone.js";
 import { ENTRY_LIMITS } from "../limits.js";
 import { needsUpgrade } from "../sql/classify.js";
 import {
@@ -149,8 +149,7 @@ export class EntryFunctions {
     this.hasReadClock = true;
     if (this.#callerZone === UTC) return true;
     this.#ownZone ??= probeTimeZone();
-    if (this.#callerZone === UNKNOWN_ZONE || isSameZone(this.#callerZone, this.#ownZone))
-      return false;
+    if (this.#callerZone === UNKNOWN_ZONE || this.#callerZone === this.#ownZone) return false;
     throw notReplicable(
       `the modifier '${modifier}' in a transaction from another time zone than that of the node that runs it`,
       "set the same TZ on every member and for the application, or read outside the transaction",

@@ -324,14 +324,11 @@ it.each([40_000, 100_000, 1_000_000])("does not deflate a call with a blob of %i
   expect(encodeExecution({ index: 1, transcript }, pack(blob))[0]).toBe(0);
 });
 
-it.each([13, 14])(
-  "logs the attachment of a command at level %i only if all can read it",
-  (level) => {
-    const { execute, column } = pairAt(level);
-    const blob = noise()(2_000);
-    const body = ["statement", "INSERT INTO blobs VALUES (?)", [blob], STATE] as const;
-    const { type, data } = decodeEntry(execute(command(body, undefined, 14)).entry);
-    expect(isPackedCommand(decodeCommand(type, data).data)).toBe(level === 14);
-    expect(column("SELECT v FROM blobs")).toEqual([[blob], [blob]]);
-  },
-);
+it("logs the attachment of a command as it was sent", () => {
+  const { execute, column } = pairAt(14);
+  const blob = noise()(2_000);
+  const body = ["statement", "INSERT INTO blobs VALUES (?)", [blob], STATE] as const;
+  const { type, data } = decodeEntry(execute(command(body, undefined, 14)).entry);
+  expect(isPackedCommand(decodeCommand(type, data).data)).toBe(true);
+  expect(column("SELECT v FROM blobs")).toEqual([[blob], [blob]]);
+});

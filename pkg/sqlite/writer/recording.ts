@@ -3,7 +3,6 @@ import { ReplicationError } from "../../replication/errors.js";
 import { FailedStatement, invalid, toRejection } from "../errors.js";
 import type { PackedResult } from "../format/command.js";
 import {
-  ATTACHMENTS_LEVEL,
   type ConnectionState,
   type Counters,
   type Execution,
@@ -141,7 +140,7 @@ export class Recording {
 
   /** @returns the encoded step, if the limits leave room for it */
   #admit(step: Step): Packed {
-    const packed = this.#executor.level >= ATTACHMENTS_LEVEL ? pack(step) : stringify(step);
+    const packed = pack(step);
     const chars = this.chars + packed.length;
     if (this.#size !== undefined && chars > SQLITE_LIMITS.transcriptCharsMax)
       throw transactionTooLarge("statement", "text", chars);

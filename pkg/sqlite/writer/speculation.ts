@@ -16,13 +16,11 @@ import {
   decodeCommand,
   encodeCommand,
   HEADER_BYTES,
-  isPackedCommand,
   narrowed,
   SEED_BYTES,
   type SqliteCommand,
 } from "../format/command.js";
 import {
-  ATTACHMENTS_LEVEL,
   type ConnectionState,
   decodeExecution,
   EXECUTE_FIRST_LEVEL,
@@ -41,7 +39,7 @@ import {
   type StatementResponse,
 } from "../format/gate-protocol.js";
 import { LOCAL_RULES } from "../format/local-rules.js";
-import { type TimeZone, UNKNOWN_ZONE } from "../format/time-zone.js";
+import type { TimeZone } from "../format/time-zone.js";
 import { SQLITE_LIMITS } from "../limits.js";
 import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.js";
 import { checkNoUpload } from "./adopt.js";
@@ -149,7 +147,7 @@ export class Speculation {
     const attempts = new Map<string, string>();
     for (const entry of entries) {
       const decoded = decodeEntry(entry);
-      const command = decoded && this.#decode(decoded);
+      const command = decoded && decodeCommand(decoded.type, decoded.data);
       if (group.length > 0 && !this.#canFollow(command)) break;
       if (!decoded || !command || !EXECUTED_KINDS.includes(command.body[0])) return [entry];
       const requestId = firstRoundId(decoded.requestId);
@@ -246,20 +244,8 @@ export class Speculation {
     }
   }
 
-  /** The sender may have applied a higher level than this writer, whose replicas then need JSON. */
-  #decode({ type, data }: DecodedEntry): SqliteCommand | undefined {
-    const command = decodeCommand(type, data);
-    const isAhead = this.#applier.metadata.level < ATTACHMENTS_LEVEL && isPackedCommand(data);
-    return command && isAhead ? withBody(command, command.body) : command;
-  }
-
   #open(
-    {
-      id,
-      state,
-      zone = UNKNOWN_ZONE,
-      exactZone = zone,
-    }: Pick<BeginRequest, "id" | "state" | "zone" | "exactZone">,
+    { id, state, exactZone }: Pick<BeginRequest, "id" | "state" | "exactZone">,
     clockOffsetMs?: number,
   ): number {
     const { metadata, executor } = this.#applier;

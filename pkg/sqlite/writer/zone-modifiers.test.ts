@@ -4,7 +4,7 @@ import { Entries } from "../../../test/contract/entries.js";
 import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
 import { ownTimeZone } from "../file/time-zone.js";
 import { setCallerZone } from "../format/command.js";
-import { isSameZone, UTC, zoneByte } from "../format/time-zone.js";
+import { UTC, zoneByte } from "../format/time-zone.js";
 
 const TOKYO = "JST-9";
 /** Equal to UTC in winter. */
@@ -37,13 +37,12 @@ it("a zone is UTC if SQLite never finds an offset in it", () => {
   expect(new Set(["UTC", TOKYO, LONDON, "CET-1", "NPT-5:45", "HST10"].map(zoneOf)).size).toBe(6);
 });
 
-it("distinguishes zones by the time of a transition, and keeps the byte that 0.8.0 compares", () => {
+it("distinguishes zones by the time of a transition, and keeps the byte of a command's header", () => {
   const rules = ["M3.5.0/3,M10.5.0/4", "M4.5.5/0,M10.5.4/24", "M3.5.0/2,M10.5.0/4"];
   const zones = rules.map((rule) => zoneOf(`EET-2EEST,${rule}`));
   expect(new Set(zones).size).toBe(3);
   expect(zoneOf(`AAA-2BBB,${rules[0]}`)).toBe(zones[0]);
   expect(zones.map(zoneByte)).toEqual([115, 115, 115]);
-  expect([isSameZone(115, zones[0]), isSameZone(zones[1], zones[0])]).toEqual([true, false]);
 });
 
 it("every sequence of up to three modifiers has SQLite's result in UTC", () => {

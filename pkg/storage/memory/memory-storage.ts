@@ -51,6 +51,7 @@ export function createMemoryStorage(options: MemoryStorageOptions = {}): MemoryS
 const CHUNK_BYTES = 256 * 1024;
 
 export class MemoryStorage extends OfflineWrites implements Storage {
+  readonly stateKind = "graph";
   readonly #window: number;
   #store = new MemoryStore();
   #rules: GraphRules;

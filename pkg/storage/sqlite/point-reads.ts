@@ -6,6 +6,7 @@ import type { SqliteReader } from "./graph/sqlite-reader.js";
 
 /** The reads that run in the calling thread, wherever the writer runs. */
 export abstract class PointReads extends OfflineWrites {
+  readonly stateKind = "graph";
   protected abstract withReader<T>(
     atLeast: Position,
     read: (reader: SqliteReader) => T,

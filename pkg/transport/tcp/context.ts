@@ -1,4 +1,3 @@
-import { ENCRYPTION_LEVEL } from "../../replication/ports/index.js";
 import type { TlsOptions } from "../../runtime/index.js";
 import { DEFAULT_LIMITS, type TransportLimits, type TransportOptions } from "./options.js";
 import { sameBytes } from "./record-cipher.js";
@@ -68,13 +67,6 @@ export class TransportContext {
       ["reason"],
     );
     for (const reason of REJECT_REASONS) this.#rejected.add(0, { reason });
-  }
-
-  /** TR-60: whether a peer that cannot encrypt is refused. */
-  get requiresEncryption(): boolean {
-    return (
-      this.secrets.length > 0 && (this.options.format?.current?.level ?? 0) >= ENCRYPTION_LEVEL
-    );
   }
 
   /** Whether this secret is still accepted, so that links authenticated with it may stay open. */

@@ -39,8 +39,6 @@ export interface Session {
    */
   readonly instance: string;
   readonly ciphers: RecordCiphers | undefined;
-  /** Whether the accepting side's release can encrypt, even if this link has no secret. */
-  readonly canEncrypt?: boolean | undefined;
   /** Set if both sides report their histories. */
   readonly gate?: PeerGate | undefined;
   /** TR-57: the connection only tests the handshake. It carries no request and displaces no other. */
@@ -235,10 +233,7 @@ function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId)
   const [level, newest] = [Number(fields.level ?? 1), Number(fields.newest ?? 1)];
   // A command has no kind of state. It applies nothing, and so has no floor.
   const floor = options.kind === undefined ? 1 : floorOf(ours);
-  if (floor === LEVEL_FLOOR && newest < floor) {
-    const text = `node "${peer}" runs a release before 0.9.0, which cannot be a peer of this one; upgrade every node to 0.9.0 first, or stop all nodes and upgrade them together`;
-    throw new Refusal("wrong_version", text);
-  }
+  if (floor === LEVEL_FLOOR && newest < floor) throw tooOld(peer);
   const needed = Math.max(ours.level, floor);
   if (newest < needed) {
     const text = `the data ${needed > ours.level ? "needs" : "has"} format level ${needed}, the program of node "${peer}" applies up to level ${newest}; start a newer version there`;
@@ -251,13 +246,16 @@ function checkLevel({ options }: TransportContext, fields: Fields, peer: NodeId)
 }
 
 /**
- * TR-60: rejects a peer that cannot encrypt, if the format level requires it. `checkLevel` does not
- * cover a witness, or a command that dials from a stopped node.
+ * TR-60: with a secret, rejects a peer that does not announce encryption. `checkLevel` does not cover
+ * a witness, or a command that dials from a stopped node.
  */
-function checkEncryption(context: TransportContext, canEncrypt: boolean, peer: NodeId): void {
-  if (canEncrypt || !context.requiresEncryption) return;
-  const text = `the data has format level ${context.options.format?.current?.level}, which requires encryption, and the program of node "${peer}" cannot encrypt; start a newer version there`;
-  throw new Refusal("wrong_version", text);
+function checkEncryption(context: TransportContext, fields: Fields, peer: NodeId): void {
+  if (context.secrets.length > 0 && fields.encrypts !== true) throw tooOld(peer);
+}
+
+function tooOld(peer: NodeId): Refusal {
+  const text = `node "${peer}" runs a release before 0.10.0, which cannot be a peer of this one; upgrade every node to 0.10.0 first, or stop all nodes and upgrade them together`;
+  return new Refusal("wrong_version", text);
 }
 
 function gateWith({ options }: TransportContext, fields: Fields): PeerGate | undefined {
@@ -368,8 +366,7 @@ export function dialHandshake(
     // The format levels of different kinds are not comparable.
     if (wanted.appliesNothing !== true && !wrongKind) checkLevel(context, reply.fields, peer);
     checkSecretUse(context, reply.fields);
-    const canEncrypt = reply.fields.encrypts === true;
-    if (!wrongKind) checkEncryption(context, canEncrypt, peer);
+    checkEncryption(context, reply.fields, peer);
     const { lane, instance } = wanted;
     const ours = keysOf(context, transcriptOf(hello, reply.body));
     send(link, MessageType.auth, proofsToDial(ours));
@@ -378,11 +375,11 @@ export function dialHandshake(
     if (wrongKind) throw wrongKind;
     const ciphers = keys && {
       secret: keys.secret,
-      outbound: new RecordCipher(keys.dialKey, canEncrypt),
-      inbound: new RecordCipher(keys.acceptKey, canEncrypt),
+      outbound: new RecordCipher(keys.dialKey),
+      inbound: new RecordCipher(keys.acceptKey),
     };
     const gate = gateWith(context, reply.fields);
-    return { peer, cluster, lane, instance, ciphers, gate, canEncrypt };
+    return { peer, cluster, lane, instance, ciphers, gate };
   });
 }
 
@@ -421,8 +418,7 @@ export function acceptHandshake(
     const wrongKind = kindRefusal(context, fields, peer);
     if (!wrongKind) checkLevel(context, fields, peer);
     checkSecretUse(context, fields);
-    const canEncrypt = fields.encrypts === true;
-    if (!wrongKind) checkEncryption(context, canEncrypt, peer);
+    checkEncryption(context, fields, peer);
     const isRehearsal = fields.rehearsal === true;
     const reply = send(link, MessageType.helloReply, {
       ...(isRehearsal && { rehearsal: true }),
@@ -432,7 +428,7 @@ export function acceptHandshake(
       nonce: nonce(context),
       secret: context.secrets.length > 0,
       ...traitsOf(context),
-      ...(canEncrypt && { encrypts: true }),
+      encrypts: true,
     });
     const ours = keysOf(context, transcriptOf(body, Uint8Array.from(reply)));
     const auth = await expectFrame(link, MessageType.auth);
@@ -446,8 +442,8 @@ export function acceptHandshake(
     if (wrongKind) throw wrongKind;
     const ciphers = keys && {
       secret: keys.secret,
-      outbound: new RecordCipher(keys.acceptKey, canEncrypt),
-      inbound: new RecordCipher(keys.dialKey, canEncrypt),
+      outbound: new RecordCipher(keys.acceptKey),
+      inbound: new RecordCipher(keys.dialKey),
     };
     return { peer, cluster, lane, instance, ciphers, gate: gateWith(context, fields), isRehearsal };
   });

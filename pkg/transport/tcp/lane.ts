@@ -50,7 +50,6 @@ type State = "idle" | "dialing" | "ready" | "waiting" | "closed";
 
 /** The outbound connection to one peer for one priority, with automatic reconnection. */
 export class Lane {
-  canEncrypt: boolean | undefined;
   readonly #context: TransportContext;
   readonly #target: LaneTarget;
   #state: State = "idle";
@@ -171,7 +170,6 @@ export class Lane {
     try {
       const session = await dialHandshake(this.#context, link, this.#target);
       this.#hasHandshaken = true;
-      this.canEncrypt = session.canEncrypt;
       return session;
     } catch (error) {
       if (silent && mayBeLegacy) return undefined;

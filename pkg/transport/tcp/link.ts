@@ -211,12 +211,6 @@ export class Link {
     if (this.#ciphers === undefined) return;
     if (!this.#context.acceptsSecret(this.#ciphers.secret))
       this.close("the connection used a cluster secret that is no longer accepted");
-    else if (this.#lacksEncryption()) this.close("the format level now requires encryption");
-  }
-
-  /** TR-60: the level may rise after the handshake. The link then sends nothing until it closes. */
-  #lacksEncryption(): boolean {
-    return this.#ciphers?.outbound.encrypts === false && this.#context.requiresEncryption;
   }
 
   #onData(bytes: Uint8Array): void {
@@ -278,7 +272,7 @@ export class Link {
   #write(): void {
     while (this.#writable && !this.closed) {
       if (this.#rest.length === 0) {
-        if (this.#queue.length === 0 || this.#lacksEncryption()) return;
+        if (this.#queue.length === 0) return;
         this.#rest = this.#nextRecord();
       }
       const isLast = this.#rest.length <= CHUNK_BYTES_MAX;

@@ -18,15 +18,14 @@ const opened = (cipher: RecordCipher, bytes: Uint8Array) => {
   return text === undefined ? undefined : Buffer.from(text).toString();
 };
 
-describe.each([true, false])("records, encrypted: %s", (encrypts) => {
-  const cipherOf = (bytes: Uint8Array) => new RecordCipher(bytes, encrypts);
+describe("records", () => {
+  const cipherOf = (bytes: Uint8Array) => new RecordCipher(bytes);
 
-  it("TR-59 hides a record of any size only if it encrypts, and the modes reject each other", () => {
+  it("TR-59 hides a record of any size", () => {
     for (const count of [1, 8_191, 8_192, 8_193, 30_000]) {
       const text = "readable".repeat(count);
       const bytes = sealed(cipherOf(key), text);
-      expect(bytes.includes("readable")).toBe(!encrypts);
-      expect(opened(new RecordCipher(key, !encrypts), bytes)).toBeUndefined();
+      expect(bytes.includes("readable")).toBe(false);
       expect(opened(cipherOf(key), bytes)).toBe(text);
     }
   });

@@ -46,11 +46,7 @@ export class RecordCipher {
   readonly #nonce = Buffer.alloc(NONCE_BYTES);
   #records = 0;
 
-  /** @param encrypts - false with a peer of a release up to 0.9.0, which only authenticates */
-  constructor(
-    key: Uint8Array,
-    readonly encrypts: boolean,
-  ) {
+  constructor(key: Uint8Array) {
     this.#key = createSecretKey(key);
   }
 
@@ -64,10 +60,8 @@ export class RecordCipher {
   seal(record: Uint8Array): void {
     const text = record.subarray(0, record.length - TAG_BYTES);
     const cipher = createCipheriv(CIPHER, this.#key, this.#nextNonce());
-    if (this.encrypts) {
-      for (let at = 0; at < text.length; at += SLICE_BYTES)
-        text.set(cipher.update(text.subarray(at, at + SLICE_BYTES)), at);
-    } else cipher.setAAD(text);
+    for (let at = 0; at < text.length; at += SLICE_BYTES)
+      text.set(cipher.update(text.subarray(at, at + SLICE_BYTES)), at);
     cipher.final();
     record.set(cipher.getAuthTag(), text.length);
   }
@@ -81,9 +75,7 @@ export class RecordCipher {
     if (end <= 0) return undefined;
     const decipher = createDecipheriv(CIPHER, this.#key, this.#nextNonce());
     decipher.setAuthTag(record.subarray(end));
-    let text = record.subarray(0, end);
-    if (this.encrypts) text = decipher.update(text);
-    else decipher.setAAD(text);
+    const text = decipher.update(record.subarray(0, end));
     try {
       decipher.final();
       return text;

@@ -217,10 +217,6 @@ class Peer implements PeerConnection {
     return this.#lanes.normal.isLegacy;
   }
 
-  get canEncrypt(): boolean | undefined {
-    return this.#lanes.urgent.canEncrypt;
-  }
-
   get kindConflict(): string | undefined {
     return this.#lanes.normal.kindConflict;
   }

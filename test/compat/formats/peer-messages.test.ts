@@ -517,22 +517,6 @@ it("TR-59 the pinned records decrypt as the manual specifies", async () => {
   expect(Buffer.from(text).subarray(4).toString()).toBe('{"t":24,"p":null}');
 });
 
-it.each(SECRETS)(
-  "a dialer of 0.9.0 receives the bytes of its release %s",
-  async (title, secret) => {
-    const { world, written } = await recordedNodes(secret);
-    const pinned = readFixture(`handshake-${title}`);
-    const { stream } = await world.raw("n2");
-    // The pinned call belongs to another lane, whose keys differ.
-    for (const type of [19, 22, 24]) {
-      stream.write(pinned.get(`n1 sends type ${type}`) as Buffer);
-      await world.time.advance(50);
-    }
-    expect(written.n2).toEqual([20, 23, 25].map((type) => pinned.get(`n2 sends type ${type}`)));
-    await world.end();
-  },
-);
-
 it("message types keep their codes", () => {
   expect(Object.values(MessageType)).toEqual(Array.from({ length: 54 }, (_, at) => at + 1));
 });

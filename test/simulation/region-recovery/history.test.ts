@@ -59,7 +59,6 @@ async function forkIsRefused(disk: "snapshot" | "empty", count: number, newestLe
   for (const node of lab.nodes) expect((await verifyRegions(node)).result).toBe("different");
   expect([idsOf(lab.eu), idsOf(lab.us)]).toEqual([own, [...old, ...more]]);
   if (newestLevel < 8) {
-    await expect(lab.eu.order("rejoin region", { confirm: true })).rejects.toThrow(/level 8/);
     await upgrade(lab);
     await expectForked(lab);
   }

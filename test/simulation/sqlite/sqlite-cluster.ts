@@ -10,7 +10,6 @@ import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topolog
 import type { ConnectionOptions } from "../../../pkg/sqlite/api/connection.js";
 import { libraryVersion } from "../../../pkg/sqlite/file/connection.js";
 import { commandHeader, type PackedResult } from "../../../pkg/sqlite/format/command.js";
-import { ATTACHMENTS_LEVEL } from "../../../pkg/sqlite/format/execution.js";
 import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
 import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.js";
 import { LocalWriter } from "../../../pkg/sqlite/session/local-writer.js";
@@ -57,7 +56,7 @@ export class SqliteMember extends SimNode {
     const options = { kind, log, gatePort: this.writer.gatePort };
     this.replicator = this.open(configOf(env), this.writer, options);
     const header = commandHeader(system.random.bytes(16), libraryVersion());
-    this.#sender = new Sender(this.replicator, header, () => ATTACHMENTS_LEVEL);
+    this.#sender = new Sender(this.replicator, header);
     const { calls, statements, getWALPosition: position } = this.writer;
     const { replicator } = this;
     this.#localWriter = new LocalWriter({

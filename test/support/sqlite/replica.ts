@@ -26,7 +26,7 @@ export function commandsOf(sqliteVersion: string) {
   const header = commandHeader(Buffer.alloc(16, 7), sqliteVersion);
   const command = (body: CommandBody, chunk?: Uint8Array, level?: number): PlainCommand => ({
     type: SQLITE_COMMAND,
-    data: encodeCommand(header, body, chunk, level),
+    data: encodeCommand(header, body, chunk, level >= 14),
   });
   const sqlCommand = (...batch: readonly (SqlStatement | string)[]): PlainCommand =>
     command([

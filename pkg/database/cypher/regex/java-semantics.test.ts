@@ -90,18 +90,9 @@ describe("Java's regular expressions", () => {
     expect(() => toMatches(pattern, 0)).toThrow(reason);
   });
 
-  it.each([
-    [r`\u{41}`, "A", "u"],
-    [r`\p{Letter}+`, "é", "1"],
-    [r`(?i){"a":\s\d}`, '{"A": 1}', "{}"],
-    ["[^]", "\n", ""],
-    [r`[\b]`, "\b", "b"],
-  ])(
-    "reads %j, which only JavaScript accepts, as released versions did",
-    (pattern, text, other) => {
-      const matches = toMatches(pattern, 0);
-      expect([matches(text), matches(other)]).toEqual([true, false]);
-    },
+  it.each([r`\u{41}`, r`\p{Letter}+`, r`(?i){"a":\s\d}`, "[^]", r`[\b]`])(
+    "rejects %j, which only JavaScript accepts",
+    (pattern) => expect(() => toMatches(pattern, 0)).toThrow("Invalid regular expression"),
   );
 
   it("rejects a pattern that exhausts the stack", () => {

@@ -51,11 +51,8 @@ export class PatternError extends Error {
   override readonly name = "PatternError";
 }
 
-/** Java rejects the pattern too. */
-export class InvalidPattern extends PatternError {}
-
 export function invalid(reason: string): PatternError {
-  return new InvalidPattern(`Invalid regular expression: ${reason}`);
+  return new PatternError(`Invalid regular expression: ${reason}`);
 }
 
 export function unsupported(construct: string, remedy: string): PatternError {

@@ -49,10 +49,6 @@ export class WitnessArbiter implements Arbiter {
     this.#connection = deps.transport.connect({ address: deps.address, appliesNothing: true });
   }
 
-  get witness(): PeerConnection {
-    return this.#connection;
-  }
-
   acquire(request: AcquireRequest): Promise<LeaseResponse> {
     return this.#change({ kind: "acquire", ...request });
   }

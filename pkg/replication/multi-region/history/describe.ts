@@ -52,11 +52,9 @@ export function givenUpBy(region: RegionId, self: RegionId): Diagnosis {
   return { cause: "it has given this region up", remedy };
 }
 
-function splitText({ self, canMerge }: RegionInfo, { region, report, verdict }: Contact): string {
+function splitText({ self }: RegionInfo, { region, verdict }: Contact): string {
   const lacking = verdict.split?.lacksHere ? self : region;
-  const cause = `region "${lacking}" lacks changes that are no longer retained`;
-  if (canMerge && report.merge.isEnabled) return `${cause}, so the regions are merging their data`;
-  return `${cause}, and regions can merge only from format level 9 on; in "${canMerge ? region : self}", run nornicctl upgrade finish`;
+  return `region "${lacking}" lacks changes that are no longer retained, so the regions are merging their data`;
 }
 
 /**

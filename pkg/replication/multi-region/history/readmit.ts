@@ -1,15 +1,10 @@
 import type { RegionId } from "../../../base/index.js";
 import { messageOf } from "../../../base/message-of.js";
-import { sh } from "../../../base/shell.js";
 import { ReplicationError } from "../../errors.js";
 import type { RegionInfo, Vector } from "../../ports/index.js";
-import { includes } from "../core/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
 import { GivenUpError, type RegionLinks } from "../links.js";
 import type { RegionAccess } from "../region-access.js";
 import { peersOf } from "./report.js";
-
-const { recoveryRetryMs, followMsMax } = REGION_STREAM_LIMITS;
 
 /** MR-15: reverses `give-up` here, in the readmitted region, and in all others that respond. */
 export class Readmission {
@@ -46,37 +41,26 @@ export class Readmission {
     const info = await this.#access.info();
     if (!info.lost.has(region)) return;
     if (from !== region) return void (await this.#mutually(info, region));
-    // The request has announced the sender's format level, which this region is about to follow.
-    for (let waitedMs = 0; !(await this.#access.info()).canMerge; waitedMs += recoveryRetryMs) {
-      if (waitedMs >= followMsMax) throw new Error("not all its members support format level 9");
-      await this.#access.pause(recoveryRetryMs);
-    }
     await this.#access.write({ op: "readmit", region, contains: allChanges(info) });
   }
 
   async #mutually(info: RegionInfo, region: RegionId): Promise<Vector> {
     const have = await this.#contact(info, region).catch((error: unknown) => {
-      if (error instanceof GivenUpError && !info.canMerge)
-        throw needsUpgrade(region, "has given this region up too");
       const text = `region "${region}" did not report its version vector: ${messageOf(error)}`;
       throw new ReplicationError("CONFLICT", text, {
         hint: "start it with this version, and see that it can be reached from here; then try again",
       });
     });
-    const canCatchUp = info.history !== undefined;
-    if (!canCatchUp && !includes(have, info.floor))
-      throw needsUpgrade(region, "lacks changes that are no longer retained");
-    const contains = canCatchUp ? allChanges(info) : have;
-    await this.#access.write({ op: "readmit", region, contains });
+    await this.#access.write({ op: "readmit", region, contains: allChanges(info) });
     return have;
   }
 
-  async #contact({ self, have, canMerge }: RegionInfo, region: RegionId): Promise<Vector> {
+  async #contact({ self, have }: RegionInfo, region: RegionId): Promise<Vector> {
     const message = { from: self, contains: have, runs: [] };
     try {
       return (await this.#links.query(region, message, { kind: "report" })).have;
     } catch (error) {
-      if (!(error instanceof GivenUpError && canMerge)) throw error;
+      if (!(error instanceof GivenUpError)) throw error;
       return (await this.#links.query(region, message, { kind: "readmit", region: self })).have;
     }
   }
@@ -85,12 +69,4 @@ export class Readmission {
 /** Waives the state machine's check of the retained changes, in a way that every release applies. */
 function allChanges({ self, others, have }: RegionInfo): Vector {
   return new Map([self, ...others, ...have.keys()].map((one) => [one, Number.MAX_SAFE_INTEGER]));
-}
-
-function needsUpgrade(region: RegionId, cause: string): ReplicationError {
-  return new ReplicationError(
-    "CONFLICT",
-    `region "${region}" ${cause}, and regions can merge only from format level 9 on; nothing was changed`,
-    { hint: `run nornicctl upgrade finish; then run ${sh`nornicctl region readmit ${region}`}` },
-  );
 }

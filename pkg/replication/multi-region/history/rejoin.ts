@@ -35,8 +35,6 @@ export async function rejoin(
   }
   if (source.report.condition === "copying")
     throw refusal(`region "${source.region}" is copying another region`, "retry when it is done");
-  if (confirm && (info.history === undefined || !source.report.hasTimelines))
-    throw refusal("a region can be copied only from format level 8 on", "nornicctl upgrade finish");
   const own = { region: info.self, report: reportOf(info) };
   const recovery = { phase: "copying", from: source.region } as const;
   if (confirm && own.report.condition !== "copying") await setAside.keepState(false);

@@ -1,6 +1,5 @@
 import type { LogIndex, RegionId } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
 import type { RegionMetrics } from "../../health/region-metrics.js";
 import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.js";
 import { diagnosisText } from "../../problem.js";
@@ -90,11 +89,7 @@ export class RegionVerifier {
 
   /** Replaces the differing entities with the copies of the region that an operator chose. */
   async repairFrom(from: RegionId, confirm: boolean): Promise<RegionRepairResult> {
-    const { access, info, assertCompatible } = this.#deps;
-    if (confirm && info().history === undefined) {
-      const cause = "a region can be repaired only from format level 8 on; nothing was changed";
-      throw new ReplicationError("CONFLICT", cause, { hint: "nornicctl upgrade finish" });
-    }
+    const { access, assertCompatible } = this.#deps;
     await assertCompatible(from);
     const { suspects } = await scan(access, from);
     const repaired = await this.settle(from, suspects, () => confirm);

@@ -109,10 +109,10 @@ export class DriverService {
             `[sqlite] The application waits, because ${reason}`,
           );
       } catch {
-        // The setup has failed, which `ready` reports.
+        // The setup has failed, which `setUp` reports.
       }
     };
     let cancel = timers.after(DRIVER_LIMITS.setupWarningMs, warn);
-    await started.then(() => node.ready()).finally(() => cancel());
+    await started.then(() => node.setUp).finally(() => cancel());
   }
 }

@@ -3,15 +3,9 @@ import { runtimeError } from "../../errors.js";
 import { CYPHER_LIMITS } from "../../limits.js";
 import { backtrackingDegree } from "../../regex/analysis.js";
 import { interpret } from "../../regex/interpreter.js";
-import { compileAsJavaScript } from "../../regex/javascript-syntax.js";
 import { parsePattern, parseWithGroups } from "../../regex/parser.js";
 import { type Match, matchFinder } from "../../regex/search.js";
-import {
-  InvalidPattern,
-  type ParsedPattern,
-  PatternError,
-  type RegexNode,
-} from "../../regex/syntax.js";
+import { type ParsedPattern, PatternError, type RegexNode } from "../../regex/syntax.js";
 import { translate } from "../../regex/translate.js";
 
 /** Whether the whole string matches. */
@@ -26,7 +20,7 @@ export type Matches = (text: string) => boolean;
 export function toMatches(pattern: string, at: number): Matches {
   let matches: Matches;
   try {
-    matches = compile(pattern);
+    matches = compile(parsePattern(pattern));
   } catch (error) {
     throw toCypherError(error, TOO_LARGE, at);
   }
@@ -78,17 +72,7 @@ export function toSearch(pattern: string): Search {
   }
 }
 
-function compile(pattern: string): Matches {
-  try {
-    return compileTree(parsePattern(pattern));
-  } catch (error) {
-    const fallback = error instanceof InvalidPattern ? compileAsJavaScript(pattern) : undefined;
-    if (fallback === undefined) throw error;
-    return (text) => withTimeout(() => fallback.test(text), text);
-  }
-}
-
-function compileTree(root: RegexNode): Matches {
+function compile(root: RegexNode): Matches {
   const translated = translate(root);
   if (translated === undefined) return (text) => withTimeout(() => interpret(root, text), text);
   const degree = Math.max(1, backtrackingDegree(root));

@@ -16,7 +16,6 @@ import {
 import type { HttpContext } from "../database-context.js";
 import { toStoredData } from "../plain-data.js";
 import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
-import { withStoredTypes } from "./write-back.js";
 
 /** Applies one operation with the request's preconditions and sends the response. */
 export async function writeOne(
@@ -104,11 +103,10 @@ async function write(
     const { service } = context;
     const format = jsonFormatParam(query);
     const stored = toStoredData(operations, format);
-    if (format === "exact") return await service.write(stored, options);
-    if (await service.hasReached("keptTypes"))
-      return await service.write(stored, { isReadable: true, ...options });
-    const { operations: typed, depends } = await withStoredTypes(service, stored);
-    return await service.write(typed, depends ? { isQuery: true, ...options } : options);
+    return await service.write(
+      stored,
+      format === "exact" ? options : { isReadable: true, ...options },
+    );
   } catch (error) {
     if (redirect && (await redirectToLeader(context, request, reply, error))) return undefined;
     throw renamed(error, rename);

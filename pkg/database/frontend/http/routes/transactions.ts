@@ -84,7 +84,7 @@ function toJson(activity: ListedActivity): object {
   const time = (ms: number | null) => (ms === null ? null : new Date(ms).toISOString());
   return {
     id: activity.id,
-    session_id: activity.sessionId ?? activity.id,
+    session_id: activity.sessionId,
     node: activity.node,
     protocol: activity.protocol,
     user: activity.user,
