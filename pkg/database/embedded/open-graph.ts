@@ -80,8 +80,9 @@ export async function openGraph(...given: unknown[]): Promise<Graph> {
   }
   const isMember = (settings["cluster.mode"] ?? "standalone") !== "standalone";
   if (isMember || "cluster.data_dir" in settings) {
-    const text = "No dataDir is given, so the graph is temporary and close() deletes it";
-    logger.log("warn", "configuration_doubtful", text);
+    const message =
+      "the graph was not opened: without dataDir it would be temporary, and close() would delete its part of the cluster's data";
+    throw new ReplicationError("INVALID", message, { field: "dataDir", hint: "pass dataDir" });
   }
   const directory = mkdtempSync(join(tmpdir(), "nornic-"));
   const remove = () => rmSync(directory, { recursive: true, force: true });

@@ -1,11 +1,7 @@
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
 import { testDirectory } from "../../harness/access.js";
-import {
-  clusterEnvironments,
-  type LogLine,
-  recordingLogger,
-} from "../../harness/embedded-cluster.js";
+import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.js";
 import { openGraph, openStateMachine } from "../../harness/library.js";
 import { run } from "../../support/nornicctl.js";
 import { type Store, set, store } from "../../support/release-cluster.js";
@@ -78,15 +74,9 @@ it.each([undefined, null, ""])("openGraph(%j) opens no temporary graph", async (
   await expect(openGraph(dataDir, { logger })).rejects.toMatchObject({ code: "INVALID" });
 });
 
-it("a member of a cluster warns that its graph is temporary", async () => {
-  const [env = {}] = await clusterEnvironments("raft");
-  const lines: LogLine[] = [];
-  const settings = {
-    "cluster.mode": "raft",
-    "cluster.threads": "single",
-    "cluster.raft.bootstrap": true,
-    "cluster.bind_addr": env.NORNICDB_CLUSTER_BIND_ADDR as string,
-  } as const;
-  await (await openGraph({ settings, logger: recordingLogger(lines) })).close();
-  expect(lines.map(({ message }) => message).join()).toContain("close() deletes it");
-});
+it.each([{ "cluster.mode": "raft" }, { "cluster.data_dir": "log" }])(
+  "openGraph opens no temporary graph with %j",
+  async (settings) => {
+    await expect(openGraph({ settings, logger })).rejects.toThrow("it would be temporary");
+  },
+);
