@@ -1,38 +1,28 @@
 /**
  * Every warning of the product, with the reason why it may remain one. A default that loses data,
- * leaks it or gives a wrong answer needs another default or a refusal, not an entry here.
+ * leaks it or gives a wrong answer needs another default or a refusal, not an entry here. An omitted
+ * setting is no choice, and setting data aside is not harmless while wrong data is served.
  *
  * A key is a log event, `problem CODE`, or a part of the source of a warning that has no name.
  */
 
 const RETRIED = "The operation changed nothing and is repeated; the log keeps the writes.";
 const TRANSFER = "A snapshot is installed only whole and verified, and the transfer is repeated.";
-const FENCED = "A node without the right to lead acknowledges no write.";
 const UNCHANGED_LEADER = "The leadership stays where it was, and no write is affected.";
 const UNCOMPARED = "A comparison of replicas is postponed, and their data stays as it is.";
-const NO_SPACE = "A write that does not fit is refused; acknowledged ones are in the log.";
 const KEPT = "The replaced data is kept, and the warning says where.";
 const MODE = "The writes were unacknowledged or beyond the sync mode's promise, and are kept.";
 const RESOURCES = "A lack of resources delays or fails requests, and changes no result.";
 const CLOCK = "Leases use monotonic clocks, and conflicts that a clock decides are listed.";
-const WRONG_FILE = "A cluster refuses the writes to another database, and to the guard.";
 const SUPERVISED = "The supervisor restarts or moves the application; its commits are in the log.";
 const ALIAS = "The value takes effect under its proper name.";
 const EXAMINED = "It describes what doctor could examine, and changes nothing.";
 const RELAYED = "It passes on a warning that has its own entry.";
 const AS_WRITTEN = "The values are imported as the file has them.";
-const CERTIFICATE = "Whoever verifies an invalid certificate refuses the connection.";
-const REFUSED_CLIENT = "The connection or request is refused.";
 
 /** Why the default harms nothing. */
 export const HARMLESS: Readonly<Record<string, string>> = {
   // Leadership and membership
-  arbiter_lost: FENCED,
-  authority_lost: FENCED,
-  claim_failed: FENCED,
-  fenced: FENCED,
-  lease_lost: FENCED,
-  removed: FENCED,
   primary_lost: "It begins a failover, in which a promotion needs more evidence than silence.",
   promise_not_stored: "The node withholds the promise that it could not keep across a restart.",
   standby_out_of_sync: "The standby is excluded from automatic failover.",
@@ -43,7 +33,6 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   failover_pause_unreadable: "Automatic failover is on, and keeps the sync mode's promise.",
   failover_resumed: "It reports the return to the default.",
   history_unwritten: "The history serves only diagnosis.",
-  disk_renewed: "The member has no vote until it has caught up.",
   message_refused: "The message has no effect.",
   problem_persists: "It logs a problem that is more severe than a warning.",
   salvaged: MODE,
@@ -55,7 +44,6 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   region_unreachable: "Changes are retained for the region, or it later merges the state.",
   region_past_retention: "The region merges the whole state instead of the dropped changes.",
   region_facts_unknown: RETRIED,
-  region_waits: "Writes are refused until all members can take part.",
   "problem region_waiting": "The changes are retained until the other region can apply them.",
   region_clock_ahead: CLOCK,
   clock_skew: "The log's time is the same on all replicas, and never moves back.",
@@ -66,19 +54,12 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   // Log, storage and snapshots
   wal_tail_cut: "The truncated writes never became durable, so this node did not confirm them.",
   "it truncates the torn tail": "The torn writes never became durable.",
-  wal_full: NO_SPACE,
-  stopped_behind: NO_SPACE,
-  storage_behind: NO_SPACE,
-  free_space_unknown: NO_SPACE,
-  "[replication] Refusing writes": NO_SPACE,
-  "is writable, ${bytesText(free)} free": NO_SPACE,
   checkpoint_failed: RETRIED,
   compaction_failed: RETRIED,
   snapshot_failed: RETRIED,
   storage_rolled_back: RETRIED,
   storage_check_postponed: "Only a check is postponed.",
   storage_mended: "The data was rebuilt from its records, or a stored hash proves it correct.",
-  entry_refused: "The write has no effect, and its client gets the error.",
   skip_not_saved: "The member that made the decision keeps it, and reports it again.",
   snapshot_restarted: TRANSFER,
   snapshot_sent: TRANSFER,
@@ -96,41 +77,26 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   flush_failed: UNCOMPARED,
   replica_not_compared: UNCOMPARED,
   dump_failed: "The report serves only diagnosis.",
-  copy_failed: "The replica that waits for the snapshot serves nothing until it is repaired.",
-  replica_not_repaired: "The replica serves nothing until it is repaired.",
-  "no repair can start": "A replica that needs a repair serves nothing until then.",
   replica_repaired: KEPT,
   data_set_aside: KEPT,
   state_not_kept: "The state was unreadable, and a healthy replica replaces it.",
-  state_overruled: "The replica serves nothing until it has the leader's state.",
 
   // State machines
   command_undone: "The replica rebuilds its state without the command, as the leader did.",
-  "problem command_failed": "The command changed nothing, and its client got the error.",
   rebuilds_repeated: "A rebuild takes time, and restores the state before the command.",
-  leader_task_failed: "The task got the error of its write, and is restarted on the leader.",
   outcomes_not_recorded: "The record is only a check of the replay; the log is complete.",
   sqlite_call_unchecked: "The record is only a check of the replay; the log is complete.",
   "problem snapshot_incomplete": "The snapshot is not used, and the log is kept instead.",
 
   // Backups
-  backup_awaited: "The empty node waits instead of starting a new database.",
   backup_gap: "The data is intact, and the backup continues from a new snapshot.",
   "has no backup yet": "The node writes the first one when it starts.",
 
   // SQLite and applications
   sqlite_locked: "Writes wait for the lock.",
-  sqlite_open_waiting: "The application waits instead of using an incomplete database.",
   sqlite_pipe_unavailable: "Statements take a slower path to the same writer.",
-  sqlite_readers_ended: "The readers get an error, and no write is affected.",
-  sqlite_socket_unavailable: "Other processes get an error when they open the database.",
-  sqlite_table_unsupported: "The statements fail instead of letting replicas differ.",
+  sqlite_socket_unavailable: "The node's own thread is served, and no other can reach the replica.",
   sqlite_foreign_keys_enforced: "The schema declares these actions, as better-sqlite3 runs them.",
-  "belongs to the database in": "The node gets its data from a peer or a backup, or refuses.",
-  files_unlisted: "A cluster refuses the write. Alone, or during an upgrade, doctor fails.",
-  "a database is opened read-only": "No write to it is acknowledged.",
-  application_unreplicated: WRONG_FILE,
-  "so it replicates nothing": WRONG_FILE,
   application_deposed: SUPERVISED,
   application_exited: SUPERVISED,
   application_killed: SUPERVISED,
@@ -139,22 +105,12 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   application_takeover: SUPERVISED,
   "problem application_unstable": SUPERVISED,
   file_corrupt: "The file is written again from the replica, before an instance can read it.",
-  file_set_aside: KEPT,
   "problem files_slow_database": "Cuts take longer, and every response still waits for its own.",
   "problem files_interrupted": "Nothing that followed the change was acknowledged.",
-  "problem files_unheld": "In a cluster it does not serve, or keeps the format level from rising.",
-  "problem files_near_limit": "It precedes the refusal.",
   "problem files_behind": "Commits and responses wait for the changes before them.",
-  file_failed: "The instance that made the change was ended, or the member starts none.",
-  "problem files_set_aside": KEPT,
-  files_not_supplied: "That member keeps the files that the log lacks, and reports them.",
 
   // Listeners and resources
-  bolt_plain_refused: REFUSED_CLIENT,
-  postgres_plain_refused: REFUSED_CLIENT,
-  sign_in_refused: REFUSED_CLIENT,
-  transport_rejected: REFUSED_CLIENT,
-  bolt_off: "The node serves no Bolt and advertises none; an explicit address fails the start.",
+  bolt_off: "The node serves no Bolt, and advertises none.",
   port_not_shared: "Each worker's node has its own port, so no port answers for two nodes.",
   memory_pressure: RESOURCES,
   query_thread_lost: RESOURCES,
@@ -166,23 +122,16 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "is raised to its minimum": "The node gets the memory that it needs to work.",
   "exceeds the container's limit": "A killed node recovers its acknowledged writes from the log.",
   "bytes by the memory budget": RESOURCES,
-  "the certificate in ${path} expires": CERTIFICATE,
-  "the certificate in ${path} expired": CERTIFICATE,
-  "is not valid before": CERTIFICATE,
-  "its extendedKeyUsage lacks": CERTIFICATE,
-  "cannot write ${directory}": "A node that cannot write its directory does not start.",
 
   // Settings and doctor
   option_renamed: ALIAS,
   "is an alias of ${environmentName": ALIAS,
   "is an alias of ${own}": ALIAS,
-  environment_not_read: "Variables that decide where the data is, or who has copies, are refused.",
   "dataDir is undefined": "The graph is kept, in the default directory.",
-  "and move the data there":
-    "The directory was provided by the user, or has outlived a deployment; a new one is refused.",
   "was examined through its data directory": EXAMINED,
   "does not run on the files in": EXAMINED,
   'detail: "is not running"': EXAMINED,
+  "cannot write ${directory}": "It predicts that a start will fail, and changes nothing.",
   "without a fixed HTTP port": EXAMINED,
 
   // Imports and exports
@@ -205,10 +154,8 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "because their types differ": "The common type holds every value of each file.",
   "which are read as null": "The other values are not text, so the markers are no values.",
   "has digit groups": "Other columns show the decimal separator; otherwise the import asks.",
-  "is read with a decimal point": "The digits stay as written; a column in doubt is refused.",
   "skipped the text above line": "The text is a title that does not have the table's columns.",
   "skipped empty rows or repeated headers": "These rows hold no values.",
-  "ignored the first column": "It counts the rows from 0 or 1; other values are refused.",
   "in JSON's notation": "APOC writes lists and points so, and the file has its header.",
   "although neo4j-admin reads it as false":
     "The header declares a boolean, and the text means true.",
@@ -225,7 +172,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "import-cypher.ts run.warn(resumeWarning": "The import continues after what it has committed.",
   "sql-loader.ts run.warn(resumeWarning": "The import continues after what it has committed.",
   "the table is new": "It shows the inferred columns.",
-  "run in the only database": "All statements run; a script for several databases is refused.",
+  "run in the only database": "All statements run, and the script names no second database.",
   "--append has no effect": "The ids or keys already decide which rows are new.",
   "formulaWarning(cell)": "CSV holds the exact values, as programs need them, and as COPY writes.",
 
@@ -245,6 +192,186 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   "import-cypher.ts run.warn(message)": RELAYED,
   "printers.ts warn(": RELAYED,
 };
+
+interface Refusal {
+  readonly warnings: readonly string[];
+  readonly reason: string;
+  readonly file: string;
+  /** A part of the title of the test in `file` that shows the refusal. */
+  readonly test: string;
+}
+
+/** Warnings that are harmless only because the harmful step is refused. */
+export const REFUSALS: readonly Refusal[] = [
+  {
+    warnings: ["arbiter_lost", "authority_lost", "claim_failed", "fenced", "lease_lost", "removed"],
+    reason: "A node without the right to lead acknowledges no write.",
+    file: "pkg/replication/ha-standby/core/failover/authority.test.ts",
+    test: "HA-5 an empty in-sync set gives no write authority",
+  },
+  {
+    warnings: ["disk_renewed"],
+    reason: "The member has no vote until it has caught up.",
+    file: "test/simulation/raft/bootstrap.test.ts",
+    test: "RA-47 keeps its disk id and does not vote",
+  },
+  {
+    warnings: ["region_waits"],
+    reason: "Writes wait until all members can take part.",
+    file: "pkg/replication/multi-region/mode.test.ts",
+    test: "MR-53 bootstrap and writes wait",
+  },
+  {
+    warnings: [
+      "wal_full",
+      "stopped_behind",
+      "storage_behind",
+      "free_space_unknown",
+      "[replication] Refusing writes",
+      "is writable, ${bytesText(free)} free",
+    ],
+    reason: "A write that does not fit is refused; acknowledged ones are in the log.",
+    file: "test/guarantees/cases/low-disk.ts",
+    test: "a nearly full disk refuses writes",
+  },
+  {
+    warnings: ["entry_refused"],
+    reason: "The write has no effect, and its client gets the error.",
+    file: "pkg/storage/graph/write-set-limit.test.ts",
+    test: "ST-70 limits the size of a write set",
+  },
+  {
+    warnings: ["copy_failed", "replica_not_repaired", "no repair can start"],
+    reason: "The replica refuses strong reads until it is repaired.",
+    file: "test/simulation/verification.test.ts",
+    test: "VF-9 a replica under repair refuses strong reads",
+  },
+  {
+    warnings: ["state_overruled"],
+    reason: "The replica is unavailable until it has the leader's state.",
+    file: "test/chaos/exceptions.test.ts",
+    test: "SM-33 an overruled member copies once",
+  },
+  {
+    warnings: ["problem command_failed"],
+    reason: "The command changed nothing, and its client got the error.",
+    file: "test/simulation/exceptions/cases.test.ts",
+    test: "SM-25 an exception fails only its call",
+  },
+  {
+    warnings: ["leader_task_failed"],
+    reason: "The task got the error of its write, and is restarted on the leader.",
+    file: "test/simulation/application-node.test.ts",
+    test: "SM-21 restarts after an exception",
+  },
+  {
+    warnings: ["backup_awaited"],
+    reason: "The empty node starts no new database before the backup has responded.",
+    file: "test/integration/sqlite/first-start.test.ts",
+    test: "BK-31 a node creates and adopts nothing",
+  },
+  {
+    warnings: ["sqlite_open_waiting"],
+    reason: "The application waits instead of using an incomplete database.",
+    file: "test/integration/sqlite/preload.test.ts",
+    test: "AF-1 a primary does not start empty",
+  },
+  {
+    warnings: ["sqlite_readers_ended"],
+    reason: "The readers get an error, and no write is affected.",
+    file: "test/integration/sqlite/wal-file.test.ts",
+    test: "ends a read transaction before its WAL file fills the disk",
+  },
+  {
+    warnings: ["sqlite_table_unsupported"],
+    reason: "The statements fail instead of letting replicas differ.",
+    file: "test/integration/sqlite/adoption.test.ts",
+    test: "tables that reject a write",
+  },
+  {
+    warnings: ["belongs to the database in"],
+    reason: "The node gets its data from a peer or a backup, or refuses to start.",
+    file: "test/integration/sqlite/guard-file.test.ts",
+    test: "and refuses another node",
+  },
+  {
+    warnings: [
+      "application_unreplicated",
+      "so it replicates nothing",
+      "a database is opened read-only",
+    ],
+    reason: "In a cluster, a driver refuses to write another database.",
+    file: "test/integration/sqlite/write-guard.test.ts",
+    test: "WR-1 a driver creates no unlisted database",
+  },
+  {
+    warnings: ["problem files_near_limit"],
+    reason: "Writes beyond the limit are refused.",
+    file: "test/integration/sqlite/write-guard.test.ts",
+    test: "WR-2 refuses new files and content past a limit",
+  },
+  {
+    warnings: ["file_failed"],
+    reason: "The instance that made the change was ended, or the member starts none.",
+    file: "test/integration/sqlite/files-member.test.ts",
+    test: "a member that cannot write a file starts no instance",
+  },
+  {
+    warnings: ["bolt_plain_refused"],
+    reason: "The connection is refused.",
+    file: "pkg/database/frontend/bolt/server.test.ts",
+    test: "refuses a plaintext client before authentication",
+  },
+  {
+    warnings: ["postgres_plain_refused"],
+    reason: "The connection is refused.",
+    file: "test/integration/sql/postgres.test.ts",
+    test: "PW-6 refuses a client without TLS",
+  },
+  {
+    warnings: ["sign_in_refused"],
+    reason: "The request is refused.",
+    file: "pkg/database/frontend/bolt/server.test.ts",
+    test: "refuses a wrong password, as HTTP does",
+  },
+  {
+    warnings: [
+      "transport_rejected",
+      "the certificate in ${path} expires",
+      "the certificate in ${path} expired",
+      "is not valid before",
+      "its extendedKeyUsage lacks",
+    ],
+    reason: "A peer that cannot prove its identity is refused.",
+    file: "test/integration/transport/transport-tls.test.ts",
+    test: "TR-30 a client certificate %s is rejected",
+  },
+  {
+    warnings: ["environment_not_read"],
+    reason: "Variables that decide where the data is, or who has copies, are refused.",
+    file: "test/integration/library/embedding.test.ts",
+    test: "CF-37 without env, refuses to ignore",
+  },
+  {
+    warnings: ["and move the data there"],
+    reason:
+      "The directory was provided by the user, or has outlived a deployment; a new one is refused.",
+    file: "test/integration/library/process-managers.test.ts",
+    test: "creates no data directory that a deployment or build would delete",
+  },
+  {
+    warnings: ["is read with a decimal point"],
+    reason: "The digits stay as written; a column in doubt is refused.",
+    file: "test/integration/transfer/csv.test.ts",
+    test: "names the flag that decides",
+  },
+  {
+    warnings: ["ignored the first column"],
+    reason: "It counts the rows from 0 or 1; other values are refused.",
+    file: "test/integration/transfer/csv.test.ts",
+    test: "drops an unnamed first column only if it counts the rows",
+  },
+];
 
 const UNUSED = "The user set what this program or mode does not use.";
 const TOPOLOGY = "The user chose the number of nodes, the arbiter and the peers.";
@@ -273,7 +400,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   fault_tolerance_limited: TOPOLOGY,
   "problem fault_tolerance_limited": TOPOLOGY,
   "add or remove one": TOPOLOGY,
-  "it bootstraps a new cluster without asking": "cluster.raft.bootstrap without remote regions.",
   region_removed: "The user removed the region from cluster.remote_regions.",
   learner_demoted: "cluster.raft.learner.",
   learner_still_votes: "cluster.raft.learner.",
@@ -287,7 +413,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "problem secret_not_loaded": "The user removed the file; some deployments do so after the start.",
   lock_not_shared: "The user put the data directory on a file system without shared locks.",
   "appears to be in memory": "The user put the data directory on a file system in memory.",
-  "the graph is temporary": "The call omits dataDir and env, which asks for a temporary graph.",
   "With the option network": "The call passes the option network.",
 
   // Backups
@@ -298,8 +423,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   backup_taken_over: SECOND_WRITER,
   backup_warning: BACKUP,
   "problem backup_at_risk": BACKUP,
-  "problem files_unencrypted":
-    "backup.url without a key; a generated one would be lost with the disk.",
 
   // The application
   result_changed: "The application changed a command's result, or its apply is not deterministic.",
@@ -330,7 +453,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   'report("cluster.ha.sync_fallback"': UNUSED,
   "isUsed ? undefined : true": UNUSED,
   "only its tokens are accepted": "The user set both; the password admits nobody.",
-  "(refused ? problems : warnings)": "The user set an unknown variable; a misspelling is refused.",
+  "(refused ? problems : warnings)": "The user set an unknown variable.",
 
   // Imports and exports
   "--header replaces line": "--header.",
@@ -342,11 +465,25 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
+const WRONG_COPY =
+  "At a first start the leader's copy wins, so an empty database may serve while the real one is set aside.";
 const GUARD = "A job that archives only the named database, as with tar, saves the guard.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
 export const KNOWN_GAPS: Readonly<Record<string, string>> = {
+  "it bootstraps a new cluster without asking":
+    "A primary region without remote regions that loses its disks starts empty.",
+
   // An application's files
+  files_unlisted:
+    "Only fs and the drivers are refused. A failover loses what a native module, another program or ATTACH wrote.",
+  "problem files_unheld":
+    "Only the probes fail. A client that ignores them gets responses that a failover can undo.",
+  file_set_aside: WRONG_COPY,
+  "problem files_set_aside": WRONG_COPY,
+  files_not_supplied: WRONG_COPY,
+  "problem files_unencrypted":
+    "Without a key, the secrets among the listed files are readable in the backup.",
   sqlite_file_guarded: GUARD,
   "problem backup_missing": GUARD,
 };

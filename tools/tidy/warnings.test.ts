@@ -1,10 +1,14 @@
+import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { PROBLEM_KINDS } from "../../pkg/replication/catalogue.js";
 import { readSources } from "./sources.js";
 import { findWarnings, type WarningSite } from "./warning-sites.js";
-import { CHOSEN, HARMLESS, KNOWN_GAPS } from "./warnings-list.js";
+import { CHOSEN, HARMLESS, KNOWN_GAPS, REFUSALS } from "./warnings-list.js";
 
-const KEYS = [HARMLESS, CHOSEN, KNOWN_GAPS].flatMap(Object.keys);
+const KEYS = [
+  ...[HARMLESS, CHOSEN, KNOWN_GAPS].flatMap(Object.keys),
+  ...REFUSALS.flatMap(({ warnings }) => warnings),
+];
 
 const SITES: WarningSite[] = [
   ...readSources(["pkg", "cmd"], /(?<!\.test)\.ts$/).flatMap(findWarnings),
@@ -25,6 +29,19 @@ it("every entry describes one warning", () => {
   const warningsOf = (key: string) =>
     new Set(SITES.filter((site) => describes(key, site)).map(({ name, place }) => name ?? place));
   expect(KEYS.filter((key) => warningsOf(key).size !== 1)).toEqual([]);
+});
+
+it("an entry that claims a refusal names the test that shows it", () => {
+  const claim = /refus|reject|serves nothing|does not s(tart|erve)|g[eo]ts? (an|the) error/;
+  const unproven = Object.entries({ ...HARMLESS, ...CHOSEN }).filter(([, why]) => claim.test(why));
+  expect(unproven, "move them to REFUSALS").toEqual([]);
+  const missing = REFUSALS.filter(({ file, test }) => !readFileSync(file, "utf8").includes(test));
+  expect(missing).toEqual([]);
+});
+
+it("no explicit choice is an omission", () => {
+  const omissions = Object.entries(CHOSEN).filter(([, why]) => /\b(omits|omitted)\b/.test(why));
+  expect(omissions, "change the default, or move them to KNOWN_GAPS").toEqual([]);
 });
 
 it.each([
