@@ -11,20 +11,25 @@ import type {
   SnapshotReader,
   StateMachine,
 } from "../replication/ports/index.js";
-import { StateMachineError } from "../replication/ports/state-machine.js";
+import {
+  type ReplayRange,
+  type ReplayResult,
+  StateMachineError,
+} from "../replication/ports/state-machine.js";
 import type { HealthProblem } from "../replication/problem.js";
 import type { Cancel, RuntimeDeps } from "../runtime/index.js";
 import type { AnyDefinition } from "./application-state.js";
 import { ApplyBarrier } from "./capture/apply-barrier.js";
 import { hasMoreValues } from "./capture/inspect.js";
 import { runAtOnce, runInSteps } from "./capture/steps.js";
+import { CheckReplay } from "./check-replay.js";
 import { CommandFeed } from "./command-feed.js";
 import { decodeLoggedCommand } from "./decode-entry.js";
 import { EXPECTED_ERRORS_HINT, Quarantine } from "./exceptions/quarantine.js";
-import { Rebuild } from "./exceptions/rebuild.js";
+import { Rebuild, sharedObjectError } from "./exceptions/rebuild.js";
 import { Trials } from "./exceptions/trials.js";
 import { InitialFields } from "./initial-fields.js";
-import { InitialState } from "./initial-state.js";
+import { hashIfPossible, InitialState } from "./initial-state.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type MachineImage, MachineState } from "./machine-state.js";
 import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
@@ -121,6 +126,9 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #undone: LogIndex | undefined;
   /** When an exception that no trial had predicted last caused a rebuild. */
   #rebuiltAtMs = -Infinity;
+  #replay: CheckReplay<State> | undefined;
+  /** The index of the snapshot from which this process has executed the log. */
+  #loadedIndex: number;
   #timer: Cancel | undefined;
   #failure: Error | undefined;
   #closing: Promise<void> | undefined;
@@ -140,6 +148,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     if (image !== undefined) this.#fields.onLoaded(this.#state);
     this.#saved = this.#state.position;
     this.#durable = this.#saved;
+    this.#loadedIndex = this.#saved.index;
     this.feed = new CommandFeed(this.#saved, this.#state.lastCommand.index);
     this.#stateBytes = image?.stateBytes ?? 0;
     this.#backlog = this.#emptyBacklog();
@@ -331,6 +340,40 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
     this.#undone = undefined;
   }
 
+  async replayDigest(range: ReplayRange, entries?: readonly Entry[]): Promise<ReplayResult> {
+    if (entries === undefined) {
+      const { definition } = this;
+      const deps = { definition, initial: this.#initial, store: this.#deps.store };
+      this.#replay = undefined;
+      // The queue keeps a save from removing the snapshot while it is read.
+      this.#replay = await this.#enqueue(() =>
+        CheckReplay.begin({ ...deps, loadedIndex: this.#loadedIndex }, range),
+      );
+    }
+    const replay = this.#replay;
+    if (replay?.upTo !== range.upTo) return undefined;
+    this.#replay = undefined;
+    if (entries?.length === 0) return undefined;
+    const result = this.#withoutChange(() => replay.advance(entries ?? [], this.#reportProgress));
+    if (typeof result === "number") this.#replay = replay;
+    return result;
+  }
+
+  /** SM-30: stops the node if the replay applies commands to an object that the state shares. */
+  #withoutChange<T>(replay: () => T): T {
+    const { application } = this.#state;
+    if (application.findings === undefined && this.#isLarge()) return replay();
+    const hash = (): number => {
+      application.invalidateHash();
+      return hashIfPossible(application);
+    };
+    const before = hash();
+    const result = replay();
+    if (Object.is(before, hash())) return result;
+    this.#failure = sharedObjectError("for verification");
+    throw this.#failure;
+  }
+
   lastTimestampMs(): number {
     return this.#state.lastCommand.timestampMs;
   }
@@ -403,6 +446,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       this.feed.reset(image.position);
       this.#saved = image.position;
       this.#durable = image.position;
+      this.#loadedIndex = image.position.index;
       this.#stateBytes = image.stateBytes;
       this.#backlog = this.#emptyBacklog();
       return image.position;
@@ -538,6 +582,8 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
       if (this.rebuilding) await this.rebuilding;
       const state = this.#validState();
       this.#fields.review(state);
+      // VF-25: the next comparison vouches for this snapshot, so it must not use an older hash.
+      this.invalidateDigest();
       const steps = state.toImage(this.#fields.removedFrom(state));
       try {
         const image = this.#isLarge() ? await runInSteps(steps, pause) : runAtOnce(steps);

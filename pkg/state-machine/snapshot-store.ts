@@ -10,7 +10,7 @@ import { decodeImage, toStream, totalBytes } from "./snapshot-codec.js";
  * A snapshot's file name: a sequence number, then the log index. The index alone does not order the
  * files, because it decreases when a standby discards diverged entries after a failover.
  */
-export const SNAPSHOT_NAME = /^(\d{12})-\d+\.snapshot$/;
+export const SNAPSHOT_NAME = /^(\d{12})-(\d+)\.snapshot$/;
 const TEMPORARY_NAME = "snapshot.tmp";
 
 export interface SnapshotStoreDeps {
@@ -53,10 +53,8 @@ export class SnapshotStore {
   async load(): Promise<MachineImage | undefined> {
     const { fileSystem, logger } = this.#deps;
     for (const name of this.#names().reverse()) {
-      const chunks = readChunks(fileSystem, this.#path(name));
       try {
-        // The decoder may stop early, which would leave the file open.
-        return await decodeImage(toStream(chunks)).finally(() => chunks.return(undefined));
+        return await this.#read(name);
       } catch (error) {
         if (!(error instanceof StateMachineError)) throw error;
         fileSystem.rename(this.#path(name), corruptPath(fileSystem, this.#path(name)));
@@ -65,6 +63,26 @@ export class SnapshotStore {
       }
     }
     return undefined;
+  }
+
+  /** Returns the newest valid snapshot whose log index is in the inclusive range. */
+  async loadBetween(first: number, last: number): Promise<MachineImage | undefined> {
+    for (const name of this.#names().reverse()) {
+      const index = Number(SNAPSHOT_NAME.exec(name)?.[2]);
+      if (index < first || index > last) continue;
+      try {
+        return await this.#read(name);
+      } catch (error) {
+        if (!(error instanceof StateMachineError)) throw error;
+      }
+    }
+    return undefined;
+  }
+
+  #read(name: string): Promise<MachineImage> {
+    const chunks = readChunks(this.#deps.fileSystem, this.#path(name));
+    // The decoder may stop early, which would leave the file open.
+    return decodeImage(toStream(chunks)).finally(() => chunks.return(undefined));
   }
 
   /**

@@ -11,7 +11,15 @@ import { type Guarantee, type Setup, THREADED } from "./harness/guarantee.js";
 import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.js";
 
 /** These topics concern the handle's options and methods, or tools for a stopped node. */
-const NOT_FOR_CLIENTS = ["options", "lifecycle", "stall", "offline", "redeployment", "secrets"];
+const NOT_FOR_CLIENTS = [
+  "options",
+  "lifecycle",
+  "stall",
+  "offline",
+  "redeployment",
+  "secrets",
+  "verification",
+];
 /** Hrana has no terms, signals, timeouts, stacks or bookmarks, and does not order different streams. */
 const NEEDS_HANDLE = /with a term|aborted write|its timeout|the stack|bookmark|one caller/;
 const TESTS_LEVEL = /max_staleness|at the default level/;

@@ -14,9 +14,7 @@ async function diverged(mode: "raft" | "ha_standby") {
   };
   const cluster = await MachineCluster.start(definition, mode);
   await cluster.run(cluster.leader.node.apply("draw"));
-  // A pair replaces a standby that has acknowledged nothing.
   const admin = () => cluster.follower.node.replicator as RaftReplicator;
-  await cluster.run(admin().transferLeadership());
   await cluster.time.advance(ROUND_MS);
   const all = <T>(read: (node: typeof cluster.leader.node) => Promise<T>) =>
     cluster.run(Promise.all(cluster.members.map(({ node }) => read(node))));

@@ -17,6 +17,7 @@ import {
   type StateMachine,
   StateMachineError,
 } from "../ports/index.js";
+import type { ReplayResult } from "../ports/state-machine.js";
 import { type SkipList, skipOf } from "../skip/skip-list.js";
 import { exceptionKindOf, isAbortable } from "./abort-entry.js";
 import type { LoggedAbort } from "./abort-index.js";
@@ -82,6 +83,19 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   /** Returns applied entries of the log as the state machine received them. */
   filter(entries: readonly Entry[]): readonly Entry[] {
     return this.#deps.aborts.filter(this.#deps.skips.filter(entries), "all");
+  }
+
+  /** VF-25: has the state machine replay the log on a second state. */
+  async replay(verifiedIndex: number, upTo: LogIndex): Promise<Exclude<ReplayResult, LogIndex>> {
+    const range = { firstIndex: this.#deps.log.firstIndex, verifiedIndex, upTo };
+    let result = await this.inner.replayDigest?.(range);
+    while (typeof result === "number") {
+      // On a single thread, heartbeats and clients need the event loop.
+      await delay(this.#deps.timers, 0);
+      const entries = this.member.phase === "stopped" ? [] : this.#readApplied(result, upTo);
+      result = await this.inner.replayDigest?.(range, entries);
+    }
+    return result;
   }
 
   /** Whether the entry lies between a command and its abort. */
@@ -303,10 +317,11 @@ export class AbortingStateMachine extends ForwardingStateMachine {
   }
 
   /** @returns no entries if the log lacks them, which makes the state machine fail */
-  #readApplied(from: LogIndex): readonly Entry[] {
+  #readApplied(from: LogIndex, upTo = this.member.evidence.applied.index): readonly Entry[] {
     const { log, aborts, skips } = this.#deps;
+    if (from < log.firstIndex) return [];
     try {
-      const entries = log.read(from, this.member.evidence.applied.index, REPLAY_BYTES_MAX);
+      const entries = log.read(from, upTo, REPLAY_BYTES_MAX);
       return aborts.filter(skips.filter(entries), "settled");
     } catch (error) {
       if (error instanceof LogError) return [];

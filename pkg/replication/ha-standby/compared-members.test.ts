@@ -10,8 +10,8 @@ function membersAt(self: NodeId, primary: NodeId | null) {
   return comparedMembers(self, peers, primary);
 }
 
-describe("the reference replica for verification", () => {
-  it("HB-12 is the primary on every node, so only standbys are repaired", () => {
+describe("the only voter in verification", () => {
+  it("HB-12 is the primary on every node", () => {
     for (const self of ids) {
       const { voters, learners, joint } = membersAt(self, b);
       expect([voters, [...learners].sort(), joint]).toEqual([[b], [a, c], false]);
@@ -19,6 +19,6 @@ describe("the reference replica for verification", () => {
   });
 
   it("HB-12 is the node itself when there is no primary", () => {
-    expect(membersAt(a, null)).toEqual({ voters: [a], learners: [b, c], joint: false });
+    expect(membersAt(a, null)).toMatchObject({ voters: [a], learners: [b, c], joint: false });
   });
 });

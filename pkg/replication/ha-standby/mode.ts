@@ -445,8 +445,8 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
 }
 
 /**
- * HB-12: returns the membership for replica verification, which compares the nodes' data. The
- * primary is the only voter, so its data is the reference and a standby that differs is repaired.
+ * HB-12: returns the membership for replica verification. The primary is the only voter, so that a
+ * comparison needs no majority of the nodes.
  */
 export function comparedMembers(
   self: NodeId,
@@ -455,5 +455,5 @@ export function comparedMembers(
 ) {
   const reference = primary ?? self;
   const learners = [self, ...peers.map(({ id }) => id)].filter((id) => id !== reference);
-  return { voters: [reference], learners, joint: false };
+  return { voters: [reference], learners, joint: false, isPair: true };
 }

@@ -52,6 +52,19 @@ export interface ReclaimedSpace {
 
 export type { SnapshotReader };
 
+/** The part of the log that `replayDigest` may use. */
+export interface ReplayRange {
+  /** The first entry in the log. */
+  readonly firstIndex: LogIndex;
+  /** The last entry at which the replicas were found equal. */
+  readonly verifiedIndex: number;
+  readonly upTo: LogIndex;
+}
+
+/** The next entry that the replay needs, or its checksums; undefined if it is impossible. */
+export type ReplayResult =
+  LogIndex | { readonly shards: readonly number[]; readonly isConclusive: boolean } | undefined;
+
 /**
  * The replicated state machine. Applying must be deterministic: it reads no clock, randomness or
  * environment, and produces the same state and results on every node.
@@ -140,6 +153,13 @@ export interface StateMachine {
     entries?: readonly Entry[],
     undone?: LogIndex,
   ): Awaitable<LogIndex | undefined>;
+  /**
+   * Internal to `defineStateMachine`: computes the digest of a second state, which it builds from a
+   * verified snapshot and the log.
+   * @param entries - the log from the index that the previous call returned. Omitted, it begins a
+   * replay; empty, it ends one.
+   */
+  replayDigest?(range: ReplayRange, entries?: readonly Entry[]): Awaitable<ReplayResult>;
   digest(): Awaitable<Digest>;
   /** Discards a cached digest. Called before a full verification. */
   invalidateDigest?(): Awaitable<void>;
@@ -178,6 +198,7 @@ export const OPTIONAL_METHODS: {
   lastTimestampMs: undefined,
   rebuildAfterException: undefined,
   reclaimSpace: undefined,
+  replayDigest: undefined,
   reusableBytes: 0,
 };
 

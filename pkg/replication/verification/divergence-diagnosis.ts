@@ -10,8 +10,11 @@ export interface RepairDigests {
   readonly correct: readonly number[];
 }
 
+export const DIVERGENCE_CAUSES =
+  "the state was changed outside apply, for example by a read, or apply is not deterministic";
+
 export const NOT_DETERMINISTIC_HINT =
-  "apply must depend only on the state and the command, not on a clock, randomness or the environment; fix it and restart";
+  "only apply may change the state, and it must depend only on the state and the command, not on a clock, randomness or the environment; fix the application and restart";
 
 /**
  * VF-18: diagnoses a state machine bug (an incomplete snapshot or nondeterministic apply) when a
@@ -60,7 +63,7 @@ export class DivergenceDiagnosis {
       if (this.#hasDiverged) {
         this.#report(
           "apply_not_deterministic",
-          "apply is not deterministic: this replica diverged again after it was reseeded",
+          `this replica diverged again after a repair: ${DIVERGENCE_CAUSES}`,
           { index, hint: NOT_DETERMINISTIC_HINT },
         );
       }

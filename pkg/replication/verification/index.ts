@@ -8,7 +8,7 @@
  *
  * Invariants:
  * - The correct content is that of a majority of all voters, not of those that respond. Without a
- *   majority nothing is repaired.
+ *   majority nothing is repaired. In a pair, it is that of a replica which passes its own check.
  * - A replica pauses apply at the marker while it is repaired, so no write is lost.
  * - A replica sets its old content aside before a repair, and is not repaired if it cannot.
  * - A replica that does not respond is `unknown`, never `equal`.

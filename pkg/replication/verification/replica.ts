@@ -16,11 +16,13 @@ import {
 import type { KeptCopy, SetAside } from "../set-aside/index.js";
 import type { IncomingSnapshot } from "../snapshot/index.js";
 import { awaitsVersion } from "../upgrade/application-rules.js";
-import { majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
+import { differences, majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
+import type { SelfCheck } from "./core/self-check.js";
 import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
 import { type EvidenceDeps, readEvidence } from "./evidence.js";
+import { UNCHECKED_PRIMARY, UncheckedPrimary } from "./unchecked-primary.js";
 import { decodeMarker, FULL_SUFFIX } from "./wire.js";
 
 /** A reseed ends on its receiver, so the next may begin while earlier snapshots are still open. */
@@ -35,6 +37,8 @@ export interface Members {
    * replicas as equal.
    */
   readonly joint: boolean;
+  /** True if the only voter is a primary, and the learners are its standbys. */
+  readonly isPair?: boolean;
 }
 
 export interface ReplicaHost {
@@ -54,6 +58,8 @@ export interface ReplicaHost {
    * closes the snapshot. Resolves when the transfer has succeeded or failed.
    */
   sendSnapshot(to: NodeId, snapshot: SnapshotReader): Promise<void>;
+  /** The name by which operators know a member. Defaults to its id. */
+  nameOf?(id: NodeId): string;
   fail(error: unknown): void;
 }
 
@@ -61,6 +67,8 @@ export interface ReplicaHost {
 export interface AbortView {
   readonly overruling: Overruling;
   isInsideAbort(index: LogIndex): boolean;
+  /** Rebuilds the state at `upTo` as aborts and skips have left it, beside the replica's own. */
+  replay(verifiedIndex: number, upTo: LogIndex): Promise<SelfCheck | undefined>;
 }
 
 export interface ReplicaDeps extends RuntimeDeps {
@@ -99,6 +107,7 @@ export class Replica {
   #overruledMarker: LogIndex | undefined;
   #waiting: Waiting[] = [];
   readonly #divergence: DivergenceDiagnosis;
+  readonly #uncheckedPrimary = new UncheckedPrimary();
   #idle: Cancel | undefined;
   #activeQueries = 0;
   #quarantined = false;
@@ -212,7 +221,9 @@ export class Replica {
     const isTarget =
       marker.action !== "compare" && marker.node === this.#deps.host.self && !isObsolete;
     if (isTarget) this.#progress = { index: entry.index, state: "running" };
-    if (marker.id.endsWith(FULL_SUFFIX)) await this.#deps.stateMachine.invalidateDigest?.();
+    const isFull = marker.id.endsWith(FULL_SUFFIX);
+    if (marker.action === "compare") this.#uncheckedPrimary.onComparison(entry.term, isFull);
+    if (isFull) await this.#deps.stateMachine.invalidateDigest?.();
     await this.#pin(entry.index);
     this.onMarker(marker.id, entry.index);
     if (marker.action === "sync" && marker.source === this.#deps.host.self) {
@@ -220,11 +231,42 @@ export class Replica {
       if (marker.chosen) await this.#flush();
     }
     if (isTarget) {
-      const isRepaired = await this.#runRepair(marker, entry.index);
+      const isRefused = await this.#refuseIfUnchecked(marker, entry);
+      const isRepaired = !isRefused && (await this.#runRepair(marker, entry.index));
       this.#progress = { index: entry.index, state: isRepaired ? "done" : "failed" };
     }
     if (this.#incoming !== undefined && this.#incoming.index <= entry.index)
       await this.#discardIncoming();
+  }
+
+  /**
+   * VF-26: keeps a usable state that a 0.10.0 primary would replace with a different one. Such a
+   * primary checks itself only if its state machine maintains checksums beside its data.
+   * @returns whether the repair is refused
+   */
+  async #refuseIfUnchecked(marker: Marker, { index, term }: Entry): Promise<boolean> {
+    const { host, stateMachine, logger } = this.#deps;
+    if (marker.action !== "sync" || marker.checked || marker.chosen || marker.overruled)
+      return false;
+    const hasChecksums = stateMachine.content && this.#pinned?.shards[0] !== NO_CHECKSUM;
+    if (!host.members().isPair || hasChecksums || this.isUnfit) return false;
+    const nodes = [host.self, marker.source];
+    const [own, theirs] = await Promise.all(
+      nodes.map(async (id) => {
+        const query = host.ask(id, index, { kind: "sums" }, VERIFY_LIMITS.responseMsMax);
+        const reply = await this.#unlessClosing(query);
+        return reply?.status === "ready" ? reply.result.sums : undefined;
+      }),
+    );
+    if (own?.every((sum) => sum === placeholderChecksum(host.self))) return false;
+    if (own && theirs && differences(own, theirs).every((shard) => shard === this.resultsShard))
+      return false;
+    this.#uncheckedPrimary.onRefused(term);
+    this.#failure = { index, reason: UNCHECKED_PRIMARY };
+    this.unresolved ??= { index, nodes: nodes.map((id) => host.nameOf?.(id) ?? id).sort() };
+    const text = `[verification] This standby is not replaced: ${UNCHECKED_PRIMARY}`;
+    logger.log("error", "repair_withheld", text, { index });
+    return true;
   }
 
   /** After a crash, a replay of the log would not reproduce the state that the operator chose. */
@@ -311,6 +353,7 @@ export class Replica {
       return this.#progress?.index === index ? this.#progress.state : "failed";
     }
     if (query.kind === "outcomes") return this.#evidence(index);
+    if (query.kind === "replay") return this.#replayLog(index);
     const pinned = this.#pinned;
     if (pinned?.index !== index) throw new Error("no content is pinned at the marker");
     if (query.kind === "end") {
@@ -325,6 +368,7 @@ export class Replica {
     if (blocked !== undefined) throw new Error(blocked);
     if (this.#needsSnapshot || this.#overruledMarker === index)
       return placeholderContent(this.#deps.host.self, query);
+    if (this.#uncheckedPrimary.isAvoided) throw new Error(UNCHECKED_PRIMARY);
     const { content } = this.#deps.stateMachine;
     if (query.kind === "digest" && (query.sample === null || content === undefined)) {
       return { shards: pinned.shards, sample: null };
@@ -352,6 +396,11 @@ export class Replica {
     const text = "[storage] Data on this node's disk is damaged";
     this.#deps.logger.log("error", "storage_damaged", text, { what: sums.corruption, index });
     return placeholderContent(this.#deps.host.self, { kind: "sums" });
+  }
+
+  async #replayLog(index: LogIndex): Promise<SelfCheck | null> {
+    const { aborting, evidence } = this.#deps;
+    return (await aborting?.replay(evidence?.files.verifiedIndex() ?? 0, index)) ?? null;
   }
 
   #evidence(index: LogIndex): VerifyAnswers["outcomes"] {
@@ -418,6 +467,7 @@ export class Replica {
     await this.#diagnose(marker, index, before);
     this.#quarantined = false;
     this.#corruption = undefined;
+    this.#uncheckedPrimary.onRepaired();
     this.#deps.onRepaired(how);
     logger.log("warn", "replica_repaired", `[verification] This replica was repaired`, {
       ...fields,

@@ -42,6 +42,8 @@ export interface RoundsHost extends Pick<ReplicaHost, "self" | "members" | "ask"
   readonly review: OutcomeReview;
   nameOf(id: NodeId): string;
   isInsideAbort(index: LogIndex): boolean;
+  /** Whether an operator has already been asked to name the replica to keep. */
+  isUnresolved(): boolean;
   /** Transfers leadership to another node. */
   handOver(): void;
   pause(ms: number): Promise<void>;
@@ -109,14 +111,16 @@ export class Rounds {
       seed: index,
     };
     const replies = await this.#queryDigests(members, index, sample);
-    if (differ(replies) || replies.some(isQuarantined)) return this.#full(members, index);
+    // Replaying the log in every round would give the same findings, and delay the application.
+    if (differ(replies) || replies.some(isQuarantined))
+      return this.#full(members, index, !this.#host.isUnresolved());
     return this.#buildReport(members, index, "sample", replies, undefined, new Map());
   }
 
   /** VF-3: compares the checksums of all shards, recomputed from the stored data. */
   async full(): Promise<RoundReport> {
     const { members, index } = await this.#mark(true);
-    return this.#full(members, index);
+    return this.#full(members, index, true);
   }
 
   async #mark(isFull = false): Promise<{ readonly members: Members; readonly index: LogIndex }> {
@@ -128,7 +132,7 @@ export class Rounds {
     return { members: this.#host.members(), index };
   }
 
-  async #full(members: Members, index: LogIndex): Promise<RoundReport> {
+  async #full(members: Members, index: LogIndex, mayReplay: boolean): Promise<RoundReport> {
     const digests = await this.#queryDigests(members, index, null);
     // VF-24: a replica with another release holds the command until it reaches the abort.
     if (this.#host.isInsideAbort(index) && differ(digests)) {
@@ -137,6 +141,7 @@ export class Rounds {
     }
     const stored = await this.#querySums(digests, index);
     const nodes: ReplicaChecksums[] = [];
+    const maintaining = new Set<NodeId>();
     // A replica that has lost its data does not count as a voter, so it cannot block a majority.
     let votersCount = members.voters.length;
     for (const [at, [node, sums]] of stored.entries()) {
@@ -145,9 +150,11 @@ export class Rounds {
       const isLost = sums.result.sums.every((sum) => sum === placeholderChecksum(node));
       const isVoter = !isLost && members.voters.includes(node);
       if (isLost && members.voters.includes(node)) votersCount -= 1;
+      if (digest.result.shards[0] !== NO_CHECKSUM) maintaining.add(node);
       nodes.push({ node, isVoter, ...toChecksums(digest.result.shards, sums.result.sums) });
     }
-    this.#review = await this.#host.review.judge(index, votersCount, nodes);
+    const comparison = { index, members, votersCount, nodes, maintaining, mayReplay };
+    this.#review = await this.#host.review.judge(comparison);
     const { verdict, postponed } = this.#review;
     const leader = stored.find(([node]) => node === this.#host.self)?.[1];
     const ahead = leader?.status === "ready" ? leader.applied : index;
@@ -235,7 +242,7 @@ export class Rounds {
         "inspect the differences with nornicctl verify, then name the replica to keep: nornicctl verify --keep ID";
       throw conflict("no other node is known to have correct data", hint);
     }
-    const index = await this.#host.mark({ action: "sync", node, source });
+    const index = await this.#host.mark({ action: "sync", node, source, checked: true });
     const { isDone, failure } = await this.#awaitRepair(node, index);
     this.#ends = nodes.flatMap(({ id, status }) => (status === "unknown" ? [] : [[id, false]]));
     await this.finish();
@@ -318,7 +325,7 @@ export class Rounds {
     const isSync = "source" in plan;
     if (!isSync) this.#repairAttempts.set(node, (this.#repairAttempts.get(node) ?? 0) + 1);
     const request = isSync
-      ? { action: "sync" as const, node, source: plan.source }
+      ? { action: "sync" as const, node, source: plan.source, checked: true as const }
       : { action: "repair" as const, node, keys: plan.keys };
     await this.#awaitRepair(node, await this.#host.mark(request));
   }

@@ -9,7 +9,7 @@ import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/
 import type { IncomingSnapshot } from "../snapshot/index.js";
 import { VERIFY_LIMITS } from "./core/limits.js";
 import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
-import { NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
+import { DIVERGENCE_CAUSES, NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
 import { writeDump } from "./dump.js";
 import { Markers } from "./markers.js";
 import { OutcomeReview } from "./outcome-review.js";
@@ -33,8 +33,6 @@ export interface VerificationHost extends Omit<ReplicaHost, "ask"> {
   isSnapshotWaiting(): boolean;
   /** Asks the successor of a leader that differed from `source` to complete `keep`. */
   keepAtLeader(leader: NodeId, source: NodeId): Promise<JsonValue>;
-  /** The name by which operators know a member. Defaults to its id. */
-  nameOf?(id: NodeId): string;
 }
 
 export interface VerificationDeps extends Omit<ReplicaDeps, "host" | "onRepaired"> {
@@ -112,8 +110,10 @@ export class Verification {
       ask,
       nameOf: (id) => this.#nameOf(id),
       isInsideAbort: (index) => deps.aborting?.isInsideAbort(index) === true,
+      isUnresolved: () => this.divergence !== undefined,
       review: new OutcomeReview({
         ask,
+        hasContent: deps.stateMachine.content !== undefined,
         recordsOutcomes: deps.evidence !== undefined,
         resultsShard: () => this.#replica.resultsShard,
         logger: deps.logger,
@@ -154,7 +154,7 @@ export class Verification {
     if (!this.#replica.quarantined) return undefined;
     const message = this.#replica.isOverruled
       ? "this node cannot catch up from the log, and needs the leader's snapshot"
-      : "this node's data differs from the majority's and is being repaired";
+      : "this node's data is known to be wrong and is being repaired";
     const details = { retryAfterMs: VERIFY_LIMITS.recheckMs, hint: "read from another node" };
     return new ReplicationError("LAGGING", message, details);
   }
@@ -440,8 +440,7 @@ export class Verification {
       this.#deps.logger.log("error", "replica_differs", text, fields);
     }
     if (report.undecided.length > 0 && this.#deps.stateMachine.content?.check === undefined) {
-      const text =
-        "[verification] The replicas applied the same log and no majority agrees: apply is not deterministic";
+      const text = `[verification] The replicas applied the same log, and none is known to be correct: ${DIVERGENCE_CAUSES}`;
       const fields = { index, dump, hint: NOT_DETERMINISTIC_HINT };
       this.#deps.logger.log("error", "apply_not_deterministic", text, fields);
     }

@@ -44,6 +44,7 @@ export function decodeMarker(payload: Uint8Array): Marker | undefined {
         node,
         source: fields.nodeId("source"),
         ...(fields.value("chosen") === true && { chosen: true }),
+        ...(fields.value("checked") === true && { checked: true }),
         ...(fields.value("overruled") === true && { overruled: true }),
       };
     return { id, action, node, keys: toKeys(fields, "keys", VERIFY_LIMITS.repairKeysMax) };
@@ -79,6 +80,7 @@ function toQuery(fields: PayloadFields): VerifyQuery {
   switch (kind) {
     case "sums":
     case "outcomes":
+    case "replay":
     case "progress":
       return { kind };
     case "copy":
@@ -126,6 +128,7 @@ const KINDS = [
   "progress",
   "copy",
   "outcomes",
+  "replay",
   "end",
 ] as const satisfies readonly (keyof VerifyAnswers | "copy")[];
 
@@ -174,6 +177,11 @@ function toResult(fields: PayloadFields, query: VerifyQuery): VerifyAnswers[keyo
       return null;
     case "outcomes":
       return toEvidence(fields.fields("result"));
+    case "replay": {
+      if (fields.value("result") === null) return null;
+      const result = fields.fields("result");
+      return { shards: toChecksums(result, "shards"), isConclusive: result.flag("isConclusive") };
+    }
     case "sums": {
       const result = fields.fields("result");
       return { sums: toChecksums(result, "sums"), counts: toChecksums(result, "counts") };

@@ -13,6 +13,13 @@ interface RebuildDeps {
   readonly outcomes?: OutcomeLog | undefined;
 }
 
+/** SM-30: the error after a replay has changed a state other than its own. */
+export function sharedObjectError(occasion: string): Error {
+  return contractError(
+    `state cannot be rebuilt ${occasion}, because commands change an object that also exists outside it, such as a module constant; put a copy of it into the state`,
+  );
+}
+
 /** Builds the state before a command that threw, from the newest snapshot and the log. */
 export class Rebuild<State extends object> {
   /** Resolved when the rebuild has ended, whether or not it succeeded. */
@@ -72,9 +79,7 @@ export class Rebuild<State extends object> {
     if (next !== this.#thrownAt) return next;
     if (this.#discardedHash === undefined || Object.is(this.#discardedHash, this.#hashDiscarded()))
       return this.#state;
-    throw contractError(
-      "state cannot be rebuilt after an exception, because commands change an object that also exists outside it, such as a module constant; put a copy of it into the state",
-    );
+    throw sharedObjectError("after an exception");
   }
 
   /** SM-30: a replay that changes the discarded state has applied commands twice to a shared object. */

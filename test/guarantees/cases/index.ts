@@ -14,6 +14,7 @@ import { requestIds } from "./request-ids.js";
 import { salvage } from "./salvage.js";
 import { secrets } from "./secrets.js";
 import { stall } from "./stall.js";
+import { verification } from "./verification.js";
 
 /** The guarantees by topic. */
 export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
@@ -25,6 +26,7 @@ export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {
   "format-level": formatLevel,
   "low-disk": lowDisk,
   stall,
+  verification,
   join,
   rejoin,
   salvage,

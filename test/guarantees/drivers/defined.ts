@@ -34,6 +34,8 @@ const releaseOf = (suffix: string): Driver<ApplicationHandle<State, Command, num
   insert: (node, key, value, options) => node.apply({ op: "insert", key, value }, options),
   remove: (node, key) => node.apply({ op: "remove", key }),
   read: (node, options) => node.read((state) => Object.fromEntries(state), options),
+  checksItself: true,
+  corrupt: (node, _, key) => node.read((state) => (state as State).delete(key)),
   // A loop in `apply` would also block the other nodes of this process.
   async stall(node) {
     const own = await node.read((state) => state);

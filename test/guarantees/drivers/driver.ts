@@ -1,4 +1,5 @@
-import { onTestFinished, vi } from "vitest";
+import Database from "better-sqlite3";
+import { expect, onTestFinished, vi } from "vitest";
 import type { AnyReplicator, Health, Receipt, StateMachine } from "../../../pkg/api/index.js";
 import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
 
@@ -48,6 +49,10 @@ export interface Driver<Node extends Handle = Unchecked> {
    * @returns a function that resumes it
    */
   stall(node: Node, dataDir: string): Promise<() => void>;
+  /** Removes a key from the replica of one node that runs on a single thread, bypassing the log. */
+  corrupt(node: Node, dataDir: string, key: string): Promise<unknown>;
+  /** Whether a replica can detect that without another one. */
+  readonly checksItself?: true;
   /** The application's next release, whose `put` has another effect. */
   upgraded?(): Driver<Node>;
   /** What `put` stores, if that is not the value itself. */
@@ -58,6 +63,18 @@ export interface Driver<Node extends Handle = Unchecked> {
   runScript?(node: Node, script: string): Promise<unknown>;
   /** The step of a rejoin that the manual leaves to the operator, for files unknown to the library. */
   removeUndeclaredFiles?(dataDir: string): void;
+}
+
+/** Deletes one row as another program would, once the node has committed its open transaction. */
+export async function deleteRow(file: string, sql: string, key: string): Promise<void> {
+  const connection = new Database(file, { timeout: 0 });
+  try {
+    await expect.poll(() => connection.exec("BEGIN IMMEDIATE").inTransaction).toBe(true);
+    expect(connection.prepare(sql).run(key).changes).toBe(1);
+    connection.exec("COMMIT");
+  } finally {
+    connection.close();
+  }
 }
 
 /** Delays `applyBatch` of a state machine, or of the selected instances of a prototype. */

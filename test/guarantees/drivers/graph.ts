@@ -4,7 +4,7 @@ import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.js
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
 import type { Page } from "../../../pkg/storage/graph/graph.js";
 import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.js";
-import { type Content, type Driver, stallApply } from "./driver.js";
+import { type Content, type Driver, deleteRow, stallApply } from "./driver.js";
 
 interface Query {
   readonly limit: number;
@@ -22,6 +22,9 @@ async function readPages(find: (query: Query) => Promise<Page<PlainNode>>): Prom
   return Object.fromEntries(nodes.map(({ id, properties }) => [id, String(properties.value)]));
 }
 
+const corrupt = (_: unknown, dataDir: string, key: string): Promise<void> =>
+  deleteRow(path.join(dataDir, "graph.db"), "DELETE FROM nodes WHERE id = ?", key);
+
 export const graph: Driver<Graph> = {
   name: "graph",
   kind: GRAPH_KIND,
@@ -35,6 +38,8 @@ export const graph: Driver<Graph> = {
     node.put(key, { properties: { value }, if: { exists: false } }, options),
   remove: (node, key) => node.delete(key),
   read: (node, options) => readPages((query) => node.find(query, options)),
+  checksItself: true,
+  corrupt,
   stall: async (_, dataDir) =>
     stallApply(SingleThreadStorage.prototype, (store) => path.dirname(store.path) === dataDir),
 };
@@ -59,5 +64,7 @@ export const replicator: Driver<ReplicatorHandle> = {
     const position = await node.replicator.read(options);
     return readPages((query) => node.storage.findNodes(query, position));
   },
+  checksItself: true,
+  corrupt,
   stall: async (node) => stallApply(node.storage),
 };

@@ -29,6 +29,7 @@ const callsOf = (
     await node.replicator.read(options);
     return { ...node.storage.state.items };
   },
+  corrupt: async (node, _, key) => delete node.storage.state.items[key],
   stall: async (node) => stallApply(node.storage),
 });
 

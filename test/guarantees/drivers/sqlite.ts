@@ -3,7 +3,7 @@ import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
 import { sqliteFile } from "../../../pkg/data-dir/layout.js";
 import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
 import { sqlite as built } from "../../support/sqlite/cluster.js";
-import type { Driver } from "./driver.js";
+import { type Driver, deleteRow } from "./driver.js";
 
 const migrations = ["CREATE TABLE items (key TEXT PRIMARY KEY, value TEXT)"];
 
@@ -32,6 +32,7 @@ export const sqlite: Driver<SqliteDatabase> = {
     connection.prepare("INSERT INTO items VALUES (?, ?)").run(key, value);
     connection.close();
   },
+  corrupt: (node, _, key) => deleteRow(node.path, "DELETE FROM items WHERE key = ?", key),
   async stall(node) {
     const lockHolder = new Database(node.path).exec("BEGIN IMMEDIATE");
     return () => void lockHolder.close();

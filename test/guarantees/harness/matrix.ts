@@ -33,7 +33,7 @@ const CI_PRIMARY_REGION = /^sqlite\/.*\/request-ids$/;
 
 /** `ledger` runs the same state machine in this mode, and these topics do not use its descriptor. */
 export const REPEATS_LEDGER =
-  /^own\/raft\/(options|request-ids|reads|errors|lifecycle|format-level|stall|secrets)$/;
+  /^own\/raft\/(options|request-ids|reads|errors|lifecycle|format-level|stall|verification|secrets)$/;
 
 /** The declared reason why a driver's kind does not run in a mode; undefined if it does. */
 export const unsupportedMode = ({ kind }: Driver, mode: Mode): string | undefined =>

@@ -67,15 +67,27 @@ describe.each(["worker", "single"])("threads: %s", (threads) => {
   describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
     it("VF-18 reseeds a diverged replica by digest, then reports that apply is not deterministic", async () => {
       const { leader, follower } = await start(mode, placed);
+      const options = { timeoutMs: 20_000 };
+      const repair = async (): Promise<void> => {
+        const rounds = [{ result: "different" }, { result: "equal" }];
+        expect(await leader.replicator.order("verify", {}, options)).toMatchObject({
+          rounds: mode === "raft" ? rounds : rounds.slice(0, 1),
+        });
+        // A pair cannot tell which of two such states is correct.
+        if (mode === "ha_standby")
+          await leader.replicator.order(
+            "keep replica",
+            { node_id: leader.replicator.nodeId() },
+            options,
+          );
+      };
       follower.machine.step = 2;
       await leader.replicator.apply(increment("n"));
-      expect(await leader.replicator.order("verify", {}, { timeoutMs: 20_000 })).toMatchObject({
-        rounds: [{ result: "different" }, { result: "equal" }],
-      });
+      await repair();
       expect([follower.machine.state.counters.n, await follower.state()]).toEqual([2, "ready"]);
 
       await leader.replicator.apply(increment("n"));
-      await leader.replicator.order("verify", {}, { timeoutMs: 20_000 });
+      await repair();
       expect(follower.logged("apply_not_deterministic")).toBeDefined();
       expect(await follower.replicator.health()).toMatchObject({
         state: "unavailable",

@@ -108,6 +108,10 @@ it.each(["raft", "ha_standby"] as const)(
     await until("the write is reported", async () =>
       lines.some(({ event }) => event === "sqlite_file_modified"),
     );
+    if (mode === "ha_standby") {
+      await until("an operator is asked", async () => "divergence" in (await leader.health()));
+      await admin(leader).keepReplica(leader.replicator.nodeId());
+    }
     expect((await watch.next()).value).toMatchObject({
       reason: "snapshot",
       state: [{ v: "adopted" }],

@@ -1,6 +1,7 @@
 import type { LogIndex, NodeId } from "../../../base/index.js";
 import type { ContentQuery, ContentResults } from "../../ports/index.js";
 import type { Evidence } from "./review.js";
+import type { SelfCheck } from "./self-check.js";
 
 /**
  * The payload of a marker, the log entry at which replicas are compared or repaired. Every replica
@@ -18,6 +19,8 @@ export type Marker = { readonly id: string } & (
       readonly source: NodeId;
       /** An operator has named `source`; the log may not reproduce its state. */
       readonly chosen?: true;
+      /** The leader's release checks a primary before it replaces a standby. 0.10.0 does not. */
+      readonly checked?: true;
       /** `node` has requested the snapshot, and ignores it if it is no longer overruled. */
       readonly overruled?: true;
     }
@@ -36,6 +39,8 @@ export type VerifyQuery =
   | ContentQuery
   | DigestQuery
   | { readonly kind: "outcomes" }
+  /** Requests the checksums of a state that is rebuilt from a verified snapshot and the log. */
+  | { readonly kind: "replay" }
   /**
    * Requests the status of the repair or snapshot install that the marker assigned to this node.
    */
@@ -67,6 +72,8 @@ export interface VerifyAnswers extends ContentResults {
   readonly progress: "running" | "done" | "failed";
   readonly snapshot: boolean;
   readonly outcomes: Evidence;
+  /** Null if the replica cannot rebuild its state. */
+  readonly replay: SelfCheck | null;
   readonly end: null;
 }
 

@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../base/index.js";
 import { differences, type Verdict } from "./judge.js";
+import type { Finding } from "./self-check.js";
 
 /** The newest ranges that a replica reports in each list. */
 export const RANGES_MAX = 20_000;
@@ -27,6 +28,7 @@ export interface ReviewedReplica {
   readonly stored: readonly number[];
   /** Undefined if it did not respond, or records no outcomes. */
   readonly evidence: Evidence | undefined;
+  readonly finding?: Finding | undefined;
 }
 
 export interface Review {
@@ -46,7 +48,9 @@ export interface Review {
 export function review(majority: Verdict, replicas: readonly ReviewedReplica[]): Review {
   const rejecting = new Map<NodeId, number>();
   const contradicted = new Set<ReviewedReplica>();
-  for (const { node, evidence } of replicas) {
+  for (const { node, evidence, finding } of replicas) {
+    // Its data explains its rejections, whatever its release.
+    if (finding === "corrupt") continue;
     for (const other of replicas) {
       const index = lastCommon(evidence?.rejected ?? [], other.evidence?.acknowledged ?? []);
       if (index === undefined) continue;
@@ -59,9 +63,13 @@ export function review(majority: Verdict, replicas: readonly ReviewedReplica[]):
       rejecting,
       ...(reviewEngines(majority, replicas) ?? reviewStates(majority, replicas)),
     };
-  const reference = [...contradicted].find(({ node }) => !rejecting.has(node));
+  // VF-25: corrupt data also makes a leader accept a command that the others reject.
+  const isTrusted = ({ node, finding }: ReviewedReplica): boolean =>
+    finding === "correct" || (!majority.differing.has(node) && majority.undecided.length === 0);
+  const reference = [...contradicted].find((one) => !rejecting.has(one.node) && isTrusted(one));
   if (reference === undefined) {
     const spared = replicas.map(({ node }) => node).filter((node) => majority.differing.has(node));
+    if (contradicted.values().every(({ finding }) => finding === "corrupt")) rejecting.clear();
     return { verdict: majority, rejecting, spared, postponed: [] };
   }
   const differing = new Map(majority.differing);
@@ -117,7 +125,8 @@ function reviewStates(
   const agreeing = replicas.filter(({ node }) => !verdict.differing.has(node));
   const postponed = differing.filter((one) => awaits(one) || agreeing.every(awaits));
   const mayBeRight = (one: ReviewedReplica) =>
-    one.evidence?.hasAcknowledged !== false || (!hasReplayed(one) && agreeing.every(hasReplayed));
+    one.finding !== "corrupt" &&
+    (one.evidence?.hasAcknowledged !== false || (!hasReplayed(one) && agreeing.every(hasReplayed)));
   const spared = differing.filter((one) => !postponed.includes(one) && mayBeRight(one));
   return { verdict, spared: ids(spared), postponed: ids(postponed) };
 }
