@@ -7,7 +7,6 @@ import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
 import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-copies.js";
 import { refuseListedScript } from "../wiring/sqlite/application/preload/listed-script.js";
-import { markStreamsForFiles } from "../wiring/sqlite/application/preload/mark-streams.js";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
 import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.js";
@@ -26,7 +25,6 @@ if (!isOwnProgram()) {
   substituteNodeSqlite();
   guardAddons();
   refuseGuardCopies();
-  markStreamsForFiles();
   holdOutput();
   if (isMainThread) {
     refuseListedScript();

@@ -5,8 +5,8 @@ export const FILE_LIMITS = {
   totalBytesMax: 4096 * MIB,
   filesMax: 100_000,
   warnedShare: 0.8,
-  /** The new content of an open file that is further behind may miss a cut. */
-  openBehindBytesMax: 8 * MIB,
+  /** A larger file is read from its former end, if it is known to be only appended to. */
+  rereadBytesMax: 8 * MIB,
   /** A cut has one entry in flight at a time, so a write waits behind at most this much. */
   entryBytesMax: MIB,
   entryChangesMax: 500,

@@ -1,7 +1,7 @@
 /** An application under `run` that stores a large file by each kind of call. */
 
-import { randomBytes } from "node:crypto";
-import { appendFileSync, rmSync, statSync } from "node:fs";
+import { createHash, randomBytes } from "node:crypto";
+import { appendFileSync, createReadStream, rmSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
@@ -38,6 +38,12 @@ export function writeSource({ settings }: Server, mib: number): void {
   for (let at = 0; at < mib; at += 1) appendFileSync(settings.SOURCE, randomBytes(MIB));
 }
 
+async function hashOf(file: string): Promise<string> {
+  const hash = createHash("sha1");
+  for await (const bytes of createReadStream(file)) hash.update(bytes);
+  return hash.digest("hex");
+}
+
 export async function timed(server: Server, name: string): Promise<number> {
   const startMs = performance.now();
   expect(await (await server.request(`/${name}`)).text()).toBe("ok");
@@ -53,8 +59,10 @@ export async function expectNoWaitForUploads(
   boundMsOf: (uploadMs: number) => number,
 ): Promise<void> {
   const server = await startUploads();
+  const hashes = new Map<string, string>();
   for (const [name, mib] of Object.entries(sizes)) {
     writeSource(server, mib);
+    hashes.set(name, await hashOf(server.settings.SOURCE));
     let isDone = false;
     const upload = timed(server, name).finally(() => (isDone = true));
     let waitMsMax = 0;
@@ -64,6 +72,6 @@ export async function expectNoWaitForUploads(
   await server.current.signal("SIGKILL");
   rmSync(server.at("data"), { recursive: true });
   await server.run(["node", "app.cjs"]).prints("started");
-  for (const [name, mib] of Object.entries(sizes))
-    expect(statSync(server.at(`data/${name}`)).size, name).toBe(mib * MIB);
+  for (const [name, hash] of hashes)
+    expect(await hashOf(server.at(`data/${name}`)), name).toBe(hash);
 }

@@ -25,8 +25,6 @@ export interface Cut<R extends Reading = Reading> {
   readonly readings: Map<string, R>;
   /** The paths whose change no reading has. Those of a stable cut belong to the next one. */
   readonly unread: Set<string>;
-  /** Open files that may not come later, because the cut takes away their former name. */
-  readonly awaited: Set<string>;
   /** The files that an outside process keeps changing. It outlasts the cut. */
   readonly restless: Set<string>;
   /** The last path of the last round. */
@@ -57,7 +55,6 @@ export function newCut<R extends Reading>(
     phase: "new",
     readings: new Map(),
     unread: new Set(pending),
-    awaited: new Set(),
     restless,
     last: undefined,
     rounds: 0,
@@ -77,11 +74,8 @@ export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES
   if (phase === "new") return unread.size === 0 ? finish(cut) : read(cut, "reading", input);
   if (phase === "suspending") return read(cut, "suspended", input);
   for (const [path, { isTorn }] of readings) if (isTorn) unread.add(path);
-  if (awaitRenamed(cut, rules)) return read(cut, phase, input);
   const disturbing = [...unread].filter(
-    (path) =>
-      readings.get(path)?.kind !== "deferred" &&
-      !rules.isExcused(restless.has(unitOf(path)), phase === "suspended"),
+    (path) => !rules.isExcused(restless.has(unitOf(path)), phase === "suspended"),
   );
   const units = new Set(disturbing.map(followedOf));
   const followed = cut.last !== undefined && readings.get(cut.last)?.isFollowed ? cut.last : "";
@@ -111,7 +105,7 @@ function countDisturbances(cut: Cut, paths: readonly string[]): number[] {
 
 /** A followed database comes last, so that it has every commit that precedes another reading. */
 function read(cut: Cut, phase: CutPhase, { canFollow }: CutInput): CutStep {
-  // A file may have been closed, or have become readable, without an event.
+  // A file may have become readable without an event.
   for (const [path, { kind }] of cut.readings) if (kind !== "read") cut.unread.add(path);
   const sorted = [...cut.unread].sort();
   const isLate = (path: string): boolean => canFollow(followedOf(path));
@@ -123,25 +117,10 @@ function read(cut: Cut, phase: CutPhase, { canFollow }: CutInput): CutStep {
   return { kind: "read", paths };
 }
 
-/** @returns whether a deferred file has turned out to be one that the log has under another name */
-function awaitRenamed({ readings, awaited }: Cut, rules: FileRules): boolean {
-  const before = awaited.size;
-  let released: Set<number | undefined> | undefined;
-  for (const [path, { kind, inode }] of readings) {
-    if (kind !== "deferred") continue;
-    released ??= new Set([...readings.values()].map((one) => one.releasedInode));
-    if (rules.keepsContent(inode, released)) awaited.add(path);
-  }
-  return awaited.size > before;
-}
-
 /** A reading that an event has followed is no state of the disk, unless it has followed a WAL file. */
 function finish(cut: Cut): CutStep {
   const { readings, unread, restless } = cut;
-  const isSound = (path: string): boolean => {
-    const reading = readings.get(followedOf(path));
-    return reading?.isFollowed === true || reading?.kind === "deferred";
-  };
+  const isSound = (path: string): boolean => readings.get(followedOf(path))?.isFollowed === true;
   const unsettled = new Set([...unread].filter((path) => !isSound(path)).map(unitOf));
   for (const [path, reading] of unsettled.size + restless.size > 0 ? readings : []) {
     if (unsettled.has(unitOf(path))) readings.set(path, { ...reading, kind: "deferred" });

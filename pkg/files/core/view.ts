@@ -34,7 +34,7 @@ export interface PathView {
 
 /** What a cut has found at one path. */
 export interface Reading {
-  /** `deferred`: its new content comes later. `failed`: it is unreadable, or past a limit. */
+  /** `deferred`: an outside process keeps changing it. `failed`: it is unreadable, or past a limit. */
   readonly kind: "read" | "deferred" | "failed";
   /** It changed while it was being read, also if no event says so. */
   readonly isTorn: boolean;

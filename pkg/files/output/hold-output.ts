@@ -1,20 +1,26 @@
 import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
+import { FILES_VARIABLE } from "../../runtime/node/writer-mark.js";
 import { trackBegunWrites } from "./begun-writes.js";
 import { holdSockets } from "./hold-sockets.js";
+import { paceLargeWrites } from "./large-writes.js";
 import { OutputLink } from "./link.js";
 import { OUTPUT_VARIABLE } from "./protocol.js";
-import { stageLargeFiles } from "./stage-files.js";
 
 /** In each thread of an instance with listed files: holds its output until its changes are logged. */
 export function holdOutput(): void {
   const [, token, socketFile] = /^(\S+) (.+)$/s.exec(process.env[OUTPUT_VARIABLE] ?? "") ?? [];
-  if (token === undefined || socketFile === undefined) return;
+  if (token === undefined || socketFile === undefined) {
+    // Nothing waits, but the marks still spare each cut the whole reading of an upload.
+    if (process.env[FILES_VARIABLE]) paceLargeWrites(undefined);
+    syncBuiltinESMExports();
+    return;
+  }
   const link = new OutputLink(socketFile, token);
   holdSockets(link);
-  // A staged call replaces the tracked one, so no output waits for a large file.
+  // A paced call wraps or replaces the tracked one, so no output waits for a whole large file.
   trackBegunWrites();
-  stageLargeFiles(link);
+  paceLargeWrites(link);
   flushBeforeBlocking(link);
   subscribe("tracing:net.server.listen:asyncEnd", () => link.onListening());
   syncBuiltinESMExports();

@@ -5,8 +5,11 @@ export const OUTPUT_LIMITS = {
   lingerMs: 120_000,
   /** The barriers of a thread without a response. Later turns share the next one. */
   barriersMax: 32,
-  /** A larger file is staged before it appears. */
+  /** A larger file is written at the pace of the log, or staged before it appears. */
   unstagedBytesMax: 8 * 1024 * 1024,
+  /** What a thread writes to such files before it waits for a cut, and the size of one write. */
+  unloggedBytesMax: 4 * 1024 * 1024,
+  pieceBytes: 1024 * 1024,
   /** How long output waits for asynchronous writes that have begun and not completed. */
   begunWriteMs: 500,
   /** How long a process outlives its link. `run` ends it sooner, unless `run` was killed. */

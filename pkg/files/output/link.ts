@@ -67,6 +67,11 @@ export class OutputLink {
     return this.#decided + this.#asked.length + 1;
   }
 
+  /** Resolves when a barrier has ended. If it has failed, so does that of the next output. */
+  barrier(): Promise<void> {
+    return new Promise((resolve) => this.wait({ onBarrier: () => resolve() }));
+  }
+
   /** Blocks the thread until all its held output is decided. */
   flush(): void {
     for (this.#ask(); this.#asked.length > 0;) {

@@ -1,7 +1,15 @@
 /** The link by which a thread of the instance asks its node to release output: lines of JSON. */
 
+import { constants } from "node:fs";
+
 /** Set in an instance that holds output, to the launch's token, a space and the links' socket. */
 export const OUTPUT_VARIABLE = "NORNIC_OUTPUT_LINK";
+
+/**
+ * While the preload writes a file only at its end, it holds a second descriptor with these flags,
+ * which no program uses. `O_APPEND` on the first would change what the application's own writes do.
+ */
+export const SEQUENTIAL_FLAGS = constants.O_RDONLY | constants.O_APPEND;
 
 export type ThreadMessage =
   | readonly [kind: "hello", token: string]

@@ -32,7 +32,7 @@ const WORK_MS_PER_PAUSE = 5;
 const LARGE_CUT_PATHS = 5_000;
 const GARBAGE_BYTES_MAX = 16 * 1024 * 1024;
 
-export interface CutRequest extends Pick<ReadContext, "waitedMs"> {
+export interface CutRequest {
   readonly pending: Iterable<string>;
   placeAt(file: string): Place | undefined;
   /** Passes the barrier. @returns the paths that have changed since the last call */
@@ -100,7 +100,6 @@ export class Cutter {
       growths: new Map(),
       readings: cut.readings,
       pause: () => this.#pause(spool),
-      waitedMs: (file) => (cut.awaited.has(file) ? undefined : request.waitedMs(file)),
     };
     try {
       await this.#stabilize(attempt).finally(() => this.#resume());
@@ -206,9 +205,6 @@ export class Cutter {
       await readOne(file);
       await pause();
     }
-    // A close gives no event, and a commit that was followed afterwards may name the file.
-    this.reader.openFiles.expire();
-    for (const file of files) if (cut.readings.get(file)?.kind === "deferred") await readOne(file);
   }
 
   /** Before anything is read, so that a file past a limit costs nothing. */
@@ -286,7 +282,7 @@ export class Cutter {
     }
     await addChunks(edits.chunks.values());
     const { replica } = this.#deps;
-    const deps = { replica, spool, sums: this.#stager?.sums, knownBlocks: this.#knownBlocks };
+    const deps = { replica, spool, knownBlocks: this.#knownBlocks };
     const parts = partsOf(deps, content, edits, before);
     let isSent = false;
     for (const { patch, bytes, digest } of parts) {

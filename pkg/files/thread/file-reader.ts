@@ -25,7 +25,7 @@ const TAIL_BYTES = 1024;
 export interface Trail {
   readonly inode: number;
   readonly cursor?: WalCursor;
-  readonly appender?: { readonly link: string; readonly appends: boolean; readonly tail: string };
+  readonly appender?: { readonly link: string; readonly tail: string };
 }
 
 export interface FileState {
@@ -70,13 +70,13 @@ export function followWal({ image, prior, spool }: FileRead): FileState | undefi
 }
 
 /**
- * @param appender - the descriptor that writes at its end, if no other one can write it
+ * @param appender - the link of the descriptor that writes at its end, if no other one can write it
  * @param staged - the hashes of its first chunks
  */
 export async function compareFile(
   deps: MemberDeps,
   read: FileRead,
-  appender: { readonly link: string; readonly appends: boolean } | undefined,
+  appender: string | undefined,
   staged: readonly string[],
 ): Promise<FileState> {
   const { at, image, logged, prior, spool, pause } = read;
@@ -89,7 +89,7 @@ export async function compareFile(
   // A write that has not made it longer was no append.
   const isAppended = size > formerSize || (size === formerSize && mtimeMs === content.mtimeMs);
   const hasGrown =
-    known && known.link === appender?.link && isAppended && tailAt(formerSize) === known.tail;
+    known && known.link === appender && isAppended && tailAt(formerSize) === known.tail;
   const first = hasGrown ? Math.floor(formerSize / FILE_CHUNK_BYTES) : 0;
   const kept = hasGrown ? prior?.edits : undefined;
   const edits: Edits = {
@@ -125,7 +125,7 @@ export async function compareFile(
   }
   const inode = image.stats.ino;
   const followed = cursor && !image.hasRestarted ? { inode, cursor } : undefined;
-  const appended = appender && tail ? { inode, appender: { ...appender, tail } } : undefined;
+  const appended = appender && tail ? { inode, appender: { link: appender, tail } } : undefined;
   return { content, edits, trail: followed ?? appended };
 }
 

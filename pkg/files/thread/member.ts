@@ -323,7 +323,6 @@ export class FileMember {
         return at && replica.files.get(at)?.content ? undefined : at;
       },
       changes: async () => new Set(),
-      waitedMs: () => undefined,
       accepts: () => true,
     });
     record.atOnce(() => {

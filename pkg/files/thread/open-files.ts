@@ -1,5 +1,5 @@
 import { constants, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { FINISHED_FLAGS } from "../../runtime/node/finished-streams.js";
+import { SEQUENTIAL_FLAGS } from "../output/protocol.js";
 
 const { O_WRONLY, O_RDWR, O_APPEND } = constants;
 
@@ -7,16 +7,15 @@ const { O_WRONLY, O_RDWR, O_APPEND } = constants;
 export interface OpenFile {
   /** Its link in `/proc`. */
   readonly link: string;
-  /** No descriptor can also read, as a database's must. */
-  readonly isWriteOnly: boolean;
   /** Every descriptor can only append. */
   readonly appends: boolean;
-  readonly position: number;
+  /** It is the only one, and the preload writes through it only at the end. */
+  readonly isSequential: boolean;
 }
 
 /**
  * Finds the files that the application has open for writing. Node.js reports no close. Where `/proc`
- * does not show a descriptor, the file counts as closed, so a cut waits for it.
+ * does not show a descriptor, the file counts as closed, so a cut reads it whole.
  */
 export class OpenFiles {
   readonly #pids: () => readonly number[];
@@ -62,17 +61,15 @@ export class OpenFiles {
     const all = (this.#links.get(file) ?? []).flatMap((link) => {
       if (orUndefined(() => readlinkSync(link)) !== file) return [];
       const info = orUndefined(() => readFileSync(link.replace("/fd/", "/fdinfo/"), "latin1"));
-      const [, position, flags = "0"] = /^pos:\s*(\d+)\nflags:\s*(\d+)/.exec(info ?? "") ?? [];
+      const [, flags = "0"] = /^flags:\s*(\d+)/m.exec(info ?? "") ?? [];
       const relevant = Number.parseInt(flags, 8) & (O_WRONLY | O_RDWR | O_APPEND);
-      return { link, position: Number(position), flags: relevant };
+      return { link, flags: relevant };
     });
     const writing = all.filter(({ flags }) => flags & (O_WRONLY | O_RDWR));
     const appends = writing.every(({ flags }) => flags & O_APPEND);
     const [first] = writing;
-    if (!first || (!appends && all.some(({ flags }) => flags === FINISHED_FLAGS))) return undefined;
-    const isWriteOnly = writing.every(({ flags }) => flags & O_WRONLY);
-    const position = Math.min(...writing.map((one) => one.position));
-    return { link: first.link, isWriteOnly, appends, position };
+    const isMarked = all.some(({ flags }) => flags === SEQUENTIAL_FLAGS);
+    return first && { link: first.link, appends, isSequential: isMarked && writing.length === 1 };
   }
 }
 

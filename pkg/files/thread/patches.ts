@@ -68,8 +68,6 @@ export interface PatchDeps {
   readonly knownBlocks: KnownBlocks;
   readonly replica: ReplicaAccess;
   readonly spool: Spool;
-  /** See `Stager.sums`. */
-  readonly sums: ReadonlyMap<string, bigint> | undefined;
 }
 
 /** As much of a patch as fits an entry. Only the digest of the last one is that of the file. */
@@ -146,16 +144,12 @@ function sumWithChunks(
   chunks: Edits["chunks"],
   before: FileContent | undefined,
 ): bigint {
-  const sumAt = (number: number, hash: string | undefined, read: () => Buffer): bigint =>
-    deps.sums?.get(`${number} ${hash}`) ?? sumOf(read(), number * FILE_CHUNK_BYTES);
   let sum = BigInt(`0x${before?.digest ?? 0}`);
   for (let number = 0; before && number < chunkCount(before.size); number += 1) {
     const isKept = number < chunkCount(size) && !chunks.has(number);
     if (isKept === (before.digest === undefined))
-      sum ^= sumAt(number, chunkAt(before, number), () =>
-        deps.replica.files.readChunk(before, number),
-      );
+      sum ^= sumOf(deps.replica.files.readChunk(before, number), number * FILE_CHUNK_BYTES);
   }
-  for (const [number, hash] of chunks) sum ^= sumAt(number, hash, () => chunkOf(deps, hash));
+  for (const [number, hash] of chunks) sum ^= sumOf(chunkOf(deps, hash), number * FILE_CHUNK_BYTES);
   return sum;
 }

@@ -9,7 +9,7 @@ import { unitOf } from "../core/cut.js";
 import type { Reading } from "../core/view.js";
 import { describe, FileImage } from "../disk/file-image.js";
 import { type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
-import { belongsToDatabase, hasRollbackJournal, isApplied } from "../disk/side-files.js";
+import { hasRollbackJournal, isApplied } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps } from "./deps.js";
 import { LostDirectory, type Place } from "./directories.js";
@@ -20,7 +20,7 @@ import {
   followWal,
   type Trail,
 } from "./file-reader.js";
-import { type OpenFile, OpenFiles } from "./open-files.js";
+import { OpenFiles } from "./open-files.js";
 import { type Edits, wholeOf } from "./patches.js";
 import { inodeOf } from "./record.js";
 import type { Spool } from "./spool.js";
@@ -42,8 +42,6 @@ export interface ReadContext {
   readonly readings: ReadonlyMap<string, PathReading>;
   readonly spool: Spool;
   readonly pause: Pause;
-  /** For how long the change has waited; undefined if it may not come later. */
-  waitedMs(file: string): number | undefined;
 }
 
 export class PathReader {
@@ -103,38 +101,20 @@ export class PathReader {
       const read = { ...context, at, image, logged: before, prior };
       const followed = followWal(read);
       if (followed !== undefined) return { ...blank, ...followed, isFollowed: true };
-      const isSameFile = inodeOf(recorded) === stats.ino;
-      const mayDefer = logged?.content?.kind !== "directory";
-      const waitedMs = mayDefer ? context.waitedMs(at.file) : undefined;
-      return this.#compare(blank, read, isSameFile ? (before?.size ?? 0) : 0, waitedMs);
+      return this.#compare(blank, read, inodeOf(recorded) === stats.ino);
     });
   }
 
-  /** @param loggedBytes - of this inode under this name */
-  async #compare(
-    blank: PathReading,
-    read: FileRead,
-    loggedBytes: number,
-    waitedMs: number | undefined,
-  ): Promise<PathReading> {
+  /** @param isLogged - the log has this inode under this name */
+  async #compare(blank: PathReading, read: FileRead, isLogged: boolean): Promise<PathReading> {
     const { at, image, logged } = read;
-    const { stats } = image;
-    const { openBehindBytesMax } = FILE_LIMITS;
-    const isLarge = stats.size > openBehindBytesMax;
-    const open = isLarge && this.#stager ? this.openFiles.find(at.file) : undefined;
     // HO-4: a staged file is logged whole, because the digest of a patch would read all of it again.
-    const isStaged = this.#stager?.isComplete(stats);
-    const appender = isStaged ? undefined : appenderOf(open, stats, loggedBytes);
-    const behindBytes = stats.size - Math.max(loggedBytes, this.#stager?.bytesOf(stats) ?? 0);
-    const isBehind = open && behindBytes > openBehindBytesMax && waitedMs !== undefined;
-    if (isBehind && (open.isWriteOnly || !belongsToDatabase(at.file))) {
-      this.#stager?.advance(at.file, stats, appender?.link);
-      return { ...blank, kind: "deferred" };
-    }
+    const isStaged = this.#stager?.isComplete(image.stats);
+    const appender = isStaged ? undefined : this.#appenderOf(at.file, image.stats);
     const startMs = systemClock.monotonicMs();
-    const staged = image.cursor ? [] : (this.#stager?.hashesOf(image, appender?.link) ?? []);
+    const staged = image.cursor ? [] : (this.#stager?.hashesOf(image) ?? []);
     const state = await compareFile(this.#deps, read, appender, staged);
-    if (loggedBytes > 0) this.#timeRead(read, systemClock.monotonicMs() - startMs);
+    if (isLogged && logged?.size) this.#timeRead(read, systemClock.monotonicMs() - startMs);
     const hasChanged = stampOf(at.file, statOf(at.file)).text !== blank.stamp.text;
     const reading = { ...blank, isTorn: hasChanged && appender === undefined };
     const edits = isStaged
@@ -142,6 +122,13 @@ export class PathReader {
       : state.edits;
     const whole = state.trail ? undefined : wholeOf(state.content, edits, logged);
     return whole === undefined ? { ...reading, ...state } : { ...reading, content: whole };
+  }
+
+  /** A descriptor that is opened and closed between two cuts is not seen, so a small file is read whole. */
+  #appenderOf(file: string, { size }: Stats): string | undefined {
+    if (this.#stager === undefined || size <= FILE_LIMITS.rereadBytesMax) return undefined;
+    const open = this.openFiles.find(file);
+    return open?.appends || open?.isSequential ? open.link : undefined;
   }
 
   #timeRead({ at, image }: FileRead, ms: number): void {
@@ -171,16 +158,4 @@ function isOmitted({ file }: Place, stats: Stats, { readings }: ReadContext): bo
   if (unitOf(file) === file) return false;
   if (file.endsWith("-wal") && readings.get(unitOf(file))?.trail?.cursor) return true;
   return isApplied(file, stats);
-}
-
-/** Another descriptor could still change its earlier part, so it is trusted only where reading it whole is slow. */
-function appenderOf(
-  open: OpenFile | undefined,
-  { size }: Stats,
-  loggedBytes: number,
-): { readonly link: string; readonly appends: boolean } | undefined {
-  if (open === undefined || size <= FILE_LIMITS.openBehindBytesMax) return undefined;
-  const { link, appends, isWriteOnly, position } = open;
-  const isAtEnd = position >= Math.max(loggedBytes, 1);
-  return appends || (isWriteOnly && isAtEnd) ? { link, appends } : undefined;
 }

@@ -52,7 +52,6 @@ export async function publishSet(
     pending: places.keys(),
     placeAt: (file) => places.get(file),
     changes: async () => new Set(),
-    waitedMs: () => undefined,
     accepts({ readings }) {
       if ([...readings.values()].some(({ base }) => base > keptIndex))
         throw new Superseded("a newer version is not set aside");

@@ -27,7 +27,7 @@ import { Stager } from "./stager.js";
 /**
  * - `commit`: fails with the first entry that does, as its own would.
  * - `response`: a lost quorum only delays it.
- * - `stop`: no open file may come later.
+ * - `stop`: follows the instance.
  * - `start`: a path that cannot be logged is reported, and blocks nothing from then on.
  */
 export type Purpose = "commit" | "response" | "stop" | "start";
@@ -119,7 +119,6 @@ export class Publishing {
       if (error instanceof LostDirectory) this.#fail(error);
       return;
     }
-    this.#reportClosed();
     if (this.#running === undefined && this.#hasOtherEntries) this.#wake();
     if (!changes.isEmpty || this.#wantsSweep) this.onEvent();
     if (systemClock.monotonicMs() >= this.#scanMs) this.#scanning ??= this.scan().catch(() => {});
@@ -183,17 +182,6 @@ export class Publishing {
       record.atOnce(() => record.set(at, { ...recorded, stamp: stampToRecord(stamp, readMs) }));
   }
 
-  /** A stream that could seek is read whole once it has been closed, which gives no event. */
-  #reportClosed(): void {
-    const { trails, openFiles } = this.#cutter.reader;
-    openFiles.expire();
-    for (const [file, { appender }] of trails) {
-      if (appender?.appends !== false || openFiles.find(file)?.link === appender.link) continue;
-      trails.delete(file);
-      this.#deps.changes.report(file);
-    }
-  }
-
   #wake(): void {
     this.#running ??= this.#run();
   }
@@ -233,10 +221,7 @@ export class Publishing {
     if (this.#isInDoubt) await new Publisher(this.#deps, this.#sending).finish({});
     await replica.open();
     await this.#followOthers();
-    this.#reportClosed();
     const readMs = systemClock.wallMs();
-    // After an entry in doubt, the record may lack the inode by which a rename is recognized.
-    const awaitsAll = purposes.has("stop") || this.#isInDoubt;
     const sweeps = this.#wantsSweep;
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
@@ -248,7 +233,6 @@ export class Publishing {
         await changes.watcher.passBarrier();
         return changes.take(pause, readings, phase === "suspended");
       },
-      waitedMs: (file) => (awaitsAll ? undefined : waitedMs(file)),
       accepts: (cut) => this.#accepts(cut, purposes, waitedMs),
       // FS-11: an entry at each start tells the other members that their disks are outdated.
       extra: purposes.has("start") ? { seeded: [] } : sweeps ? { sweeps } : undefined,

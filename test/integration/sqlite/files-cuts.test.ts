@@ -114,25 +114,20 @@ describe("a cut", () => {
     await expectSame(follower, leader);
   });
 
-  it("FS-4 passes an open file that is far behind, but waits for a closed one", LINUX, async () => {
-    limit({ openBehindBytesMax: MIB });
-    const { log, leader, follower } = await pair();
-    const descriptor = open(leader, "data/large", "w");
-    fs.writeSync(descriptor, randomBytes(12 * MIB));
-    leader.write("data/small", "x");
-    await leader.commit();
-    expect([await leader.logged(), log.sentBytes < 6 * MIB]).toEqual([["data/small"], true]);
-    await until("it follows", async () => (await leader.logged()).length === 2);
-    fs.writeSync(descriptor, "more");
+  it.each(["w", "w+", "a"])("FS-4 has all of a large file that is open with %s", async (flags) => {
+    limit({ rereadBytesMax: MIB });
+    const { log, leader, follower } = await pair({ "data/journal": "rows" });
+    const descriptor = open(leader, "data/large", flags);
+    fs.writeSync(descriptor, randomBytes(9 * MIB));
+    fs.rmSync(leader.at("data/journal"));
     await leader.commit();
     await expectSame(follower, leader);
-    // As a writer does that completes its header.
+    // As a writer does that updates its header.
+    fs.writeSync(descriptor, "more");
     fs.writeSync(descriptor, "header", 0);
     await leader.commit();
-    fs.closeSync(descriptor);
-    await leader.commit();
     await expectSame(follower, leader);
-    expect(log.sentBytes).toBeLessThan(12.1 * MIB);
+    expect(log.sentBytes).toBeLessThan(9.1 * MIB);
   });
 
   it("sends nothing more for a file that was staged elsewhere", async () => {
@@ -199,7 +194,7 @@ describe("a rename never takes content out of the log", () => {
   });
 
   it("FS-10 of a large log that is open, and is replaced", LINUX, async () => {
-    limit({ openBehindBytesMax: MIB });
+    limit({ rereadBytesMax: MIB });
     const { log, leader, follower } = await rotating({ "data/log": randomBytes(3 * MIB) });
     fs.writeSync(open(leader, "data/log", "a"), "last line");
     fs.renameSync(leader.at("data/log"), leader.at("data/log.1"));
@@ -229,7 +224,7 @@ describe("only changed bytes travel", () => {
   });
 
   it("of a log that grows, is changed in place, is truncated, and grows again", LINUX, async () => {
-    limit({ openBehindBytesMax: MIB });
+    limit({ rereadBytesMax: MIB });
     const { log, leader, follower } = await pair({ "data/log": randomBytes(MIB + 200_000) });
     const descriptor = open(leader, "data/log", "a");
     log.sentBytes = 0;

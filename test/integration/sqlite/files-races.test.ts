@@ -2,7 +2,6 @@
 
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
-import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { SetAside } from "../../../pkg/files/disk/set-aside.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
@@ -117,29 +116,6 @@ it(
   },
 );
 
-it(
-  "FS-4 a followed commit does not overtake a file that was closed before it",
-  requires("linux"),
-  async () => {
-    limit({ openBehindBytesMax: 10 });
-    const { leader } = await leaderOf();
-    const database = new Database(leader.at("data/z.db"));
-    onTestFinished(() => void database.close());
-    database.exec("PRAGMA journal_mode = WAL; CREATE TABLE t (v)");
-    await leader.commit();
-    let descriptor: number | undefined = fs.openSync(leader.at("data/upload"), "w");
-    fs.writeSync(descriptor, "more than ten bytes");
-    database.exec("INSERT INTO t VALUES ('another')");
-    afterReading((name) => {
-      if (name !== "upload" || descriptor === undefined) return;
-      descriptor = void fs.closeSync(descriptor);
-      database.exec("INSERT INTO t VALUES ('upload')");
-    });
-    await leader.commit();
-    expect(await leader.logged()).toEqual(["data/upload", "data/z.db"]);
-  },
-);
-
 it("FS-4 an entry that a full disk has left in doubt does not follow a later barrier", async () => {
   limit({ retryMs: 1 });
   const { log, leader } = await leaderOf();
@@ -160,44 +136,14 @@ it("FS-4 an entry that a full disk has left in doubt does not follow a later bar
   expect(await leader.logged()).toEqual([]);
 });
 
-it(
-  "FS-4 the staged chunks of a file do not stand for its next content",
-  requires("linux"),
-  async () => {
-    limit({ openBehindBytesMax: CHUNK });
-    const { log, leader, successor } = await leaderOf();
-    const descriptor = fs.openSync(leader.at("data/log"), "a");
-    onTestFinished(() => fs.closeSync(descriptor));
-    fs.writeSync(descriptor, randomBytes(2 * CHUNK));
-    await leader.commit();
-    await vi.waitFor(() => expect(log.sentBytes).toBe(2 * CHUNK));
-    fs.ftruncateSync(descriptor);
-    const next = randomBytes(2 * CHUNK + 1);
-    fs.writeSync(descriptor, next);
-    await leader.commit();
-    expect((await successor())["data/log"] === next.toString("latin1")).toBe(true);
-  },
-);
-
-it("FS-4 a cut does not send the chunks that are being staged", requires("linux"), async () => {
-  limit({ openBehindBytesMax: CHUNK });
-  const { log, leader } = await leaderOf();
-  const descriptor = fs.openSync(leader.at("data/log"), "a");
-  onTestFinished(() => fs.closeSync(descriptor));
-  const staging = Promise.withResolvers<void>();
-  const sent = Promise.withResolvers<void>();
-  log.beforeSend = () => {
-    log.beforeSend = () => {};
-    staging.resolve();
-    return sent.promise;
-  };
-  fs.writeSync(descriptor, randomBytes(2 * CHUNK));
+it("FS-4 the staged chunks of a file do not stand for its next content", async () => {
+  const { leader, successor } = await leaderOf();
+  leader.write("data/log", randomBytes(2 * CHUNK));
+  await leader.open().stage(leader.at("data/log"));
+  const next = randomBytes(2 * CHUNK);
+  leader.write("data/log", next);
   await leader.commit();
-  await staging.promise;
-  await leader.commit();
-  sent.resolve();
-  await vi.waitFor(async () => expect(await leader.logged()).toEqual(["data/log"]), 20_000);
-  expect(log.sentBytes).toBe(2 * CHUNK);
+  expect((await successor())["data/log"] === next.toString("latin1")).toBe(true);
 });
 
 it("FS-4 a stamp is in doubt also if the file changed late in a long cut", () => {

@@ -1,3 +1,4 @@
+import { rmSync } from "node:fs";
 import { expect, it } from "vitest";
 import {
   expectNoWaitForUploads,
@@ -5,12 +6,44 @@ import {
   timed,
   writeSource,
 } from "../../harness/large-uploads.js";
+import { Server } from "../../harness/served.js";
 import { repetition } from "../../support/lane-sampling.js";
 
 // A share of the upload's own time also holds on a busy machine. The chaos test has the bound of 1 s.
 it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }, () =>
   expectNoWaitForUploads({ stream: 32, rename: 32, copyFile: 32, writeFile: 32 }, (ms) => ms / 2),
 );
+
+it("FS-4 a response follows all that was written to a large file that stays open", async () => {
+  const application = `const fs = require("fs"), { randomBytes, hash } = require("crypto");
+    fs.mkdirSync("data", { recursive: true });
+    const hashes = () => fs.readdirSync("data").filter((name) => name[0] !== ".").sort()
+      .map((name) => name + " " + hash("sha1", fs.readFileSync("data/" + name))).join();
+    const large = () => randomBytes(12 * 2 ** 20);
+    async function store() {
+      const stream = fs.createWriteStream("data/stream");
+      for (const bytes of [large(), "more"]) await new Promise((done) => stream.write(bytes, done));
+      await fs.promises.appendFile("data/appended", large());
+      // As a checkpoint does: the journal's rows move into the main file.
+      fs.writeFileSync("data/journal", "rows");
+      for (const flags of ["a", "w+"]) fs.writeSync(fs.openSync("data/" + flags, flags), large());
+      fs.rmSync("data/journal");
+    }
+    require("http").createServer(async ({ url }, response) => {
+      if (url === "/store") await store();
+      response.end(hashes());
+    }).listen(process.env.PORT, "127.0.0.1");`;
+  const server = await Server.create({ NORNICDB_FILES: "data" }, { "app.cjs": application });
+  server.run(["node", "app.cjs"]);
+  await server.serves();
+  const told = await (await server.request("/store")).text();
+  await server.current.signal("SIGKILL");
+  rmSync(server.at("data"), { recursive: true });
+  server.run(["node", "app.cjs"]);
+  await server.serves();
+  expect(told.split(",")).toHaveLength(4);
+  expect(await (await server.request("/")).text()).toBe(told);
+});
 
 it("RN-9 a health check that waits for a cut restarts nothing", {
   ...repetition(),

@@ -7,6 +7,7 @@ import { describe, expect, it } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { writePolicy } from "../../../pkg/files/unlisted/policy.js";
 import { POLICY_VARIABLE } from "../../../pkg/files/unlisted/record.js";
+import { FILES_VARIABLE } from "../../../pkg/runtime/node/writer-mark.js";
 import { REGISTER, ROOT } from "../../harness/nornicd.js";
 import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
 import { Machine, Program } from "../../harness/supervised.js";
@@ -26,8 +27,12 @@ class Guarded extends Machine {
     { canList: true, mode: "raft" },
   );
 
-  async output(args: string[]): Promise<Program> {
-    const env = { [POLICY_VARIABLE]: JSON.stringify(this.policy), NORNIC_NODE_DIR: this.dataDir };
+  async output(args: string[], variables = {}): Promise<Program> {
+    const env = {
+      [POLICY_VARIABLE]: JSON.stringify(this.policy),
+      NORNIC_NODE_DIR: this.dataDir,
+      ...variables,
+    };
     const program = new Program(
       [process.execPath, "--require", REGISTER, ...args],
       this.directory,
@@ -96,6 +101,48 @@ it("WR-1 follows links, covers streams, and allows the way to a listed path", as
     ...["sibling EROFS", "away EROFS", "hither EROFS"],
     expect.stringMatching(/^EROFS: .* open 'b': .* NORNICDB_FILES, or in NORNICDB_LOCAL_FILES/),
   ]);
+});
+
+it("HO-4 the calls that divide a large write have the results of Node.js", async () => {
+  const script = `(async () => {
+    const { copyFile, writeFile, appendFile } = fs.promises;
+    const large = Buffer.alloc(10 * 2 ** 20, "0123456");
+    const check = async (name, work) => {
+      const file = "listed/" + name;
+      const outcome = await work(file).then(() => "ok", (error) => error.code);
+      const stats = fs.statSync(file, { throwIfNoEntry: false });
+      console.log(name, outcome, stats?.mode, stats && crypto.hash("sha1", fs.readFileSync(file)));
+      if (name !== "source") fs.rmSync(file, { force: true });
+    };
+    const streamed = (file, options, ...chunks) => {
+      const stream = fs.createWriteStream(file, options);
+      for (const chunk of chunks) stream.write(chunk);
+      return events.once(stream.end(), "close");
+    };
+    await check("source", (file) => writeFile(file, large, { mode: 0o640, flush: true }));
+    const descriptors = fs.readdirSync("/dev/fd").length;
+    await check("hex", (file) => writeFile(file, large.toString("hex"), "hex"));
+    await check("view", (file) => writeFile(file, new Uint16Array(large.buffer, 2, 5e6)));
+    await check("iterable", (file) => writeFile(file, ["ü", large, "ü"], "latin1"));
+    await check("appended", (file) => writeFile(file, "a").then(() => appendFile(file, large)));
+    await check("exclusive", (file) => writeFile(file, "a").then(() => writeFile(file, large, { flag: "wx" })));
+    await check("callback", (file) => util.promisify(fs.writeFile)(file, large));
+    await check("copy", (file) => writeFile(file, "a").then(() => copyFile("listed/source", file)));
+    await check("kept", (file) => writeFile(file, "a").then(() => copyFile("listed/source", file, 1)));
+    await check("source", (file) => copyFile(file, file));
+    await check("missing/copy", (file) => copyFile("listed/source", file));
+    await check("stream", (file) => streamed(file, {}, "a", large, "b"));
+    await check("positioned", (file) => streamed(file, { start: 5 }, large));
+    const stream = fs.createWriteStream("listed/destroyed");
+    stream.write(large, () => stream.destroy());
+    await events.once(stream, "close");
+    console.log("leaked", fs.readdirSync("/dev/fd").length - descriptors);
+  })()`;
+  const machine = new Guarded({}, { "listed/a": "" });
+  const plain = new Program([process.execPath, "-e", script], machine.directory, {});
+  expect(await plain.exited, plain.err).toBe(0);
+  const paced = await machine.output(["-e", script], { [FILES_VARIABLE]: "1" });
+  expect([paced.lines, plain.lines.length]).toEqual([plain.lines, 14]);
 });
 
 it("WR-2 refuses new files and content past a limit, and allows deletions", async () => {

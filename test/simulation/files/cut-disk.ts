@@ -5,8 +5,7 @@ export const DATABASE = "d.db";
 /** Only a program outside the application writes these. */
 export const FOREIGN = ["f", "g"];
 export const PATHS = [...PLAIN, DATABASE, ...FOREIGN];
-/** An open file of this size may miss a cut. */
-export const LARGE = 4;
+const LARGE = 4;
 
 export type Below = (bound: number) => number;
 
@@ -16,7 +15,6 @@ export interface File {
   readonly inode: number;
   readonly data: string;
   readonly size: number;
-  readonly isOpen?: boolean;
   /** It was changed without an event, and no scan has followed. */
   readonly isUnnoticed?: boolean;
 }
@@ -98,7 +96,7 @@ function* save(disk: Disk, pick: () => string): Iterable<void> {
 /** A stream, wherever its file has been renamed to. It may end with a row that names the file. */
 function* upload(disk: Disk, pick: () => string, below: Below): Iterable<void> {
   const first = pick();
-  disk.write(first, { isOpen: true });
+  disk.write(first);
   disk.events.add(first);
   const { id } = disk.files.get(first) as File;
   const find = () => [...disk.files].find(([, file]) => file.id === id) ?? [];
@@ -110,9 +108,6 @@ function* upload(disk: Disk, pick: () => string, below: Below): Iterable<void> {
     disk.events.add(path);
     yield;
   }
-  const [path, file] = find();
-  if (path && file) disk.files.set(path, { ...file, isOpen: false });
-  yield;
   if (below(2) === 0) yield* commit(disk, pick, below);
 }
 

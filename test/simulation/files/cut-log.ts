@@ -1,9 +1,6 @@
 /** The log of the cuts, and the checks. They know only the states that a disk has had, and the reports. */
 
-import { type File, type Files, FOREIGN, LARGE, PATHS } from "./cut-disk.js";
-
-/** The most states that a disk passes through during one round of reading. */
-const NEAR = 30;
+import { type File, type Files, FOREIGN, PATHS } from "./cut-disk.js";
 
 export interface Logged {
   readonly index: number;
@@ -89,15 +86,7 @@ export class Log {
     const paths = PATHS.filter((path) => !reported.has(path) && !FOREIGN.includes(path));
     const matches = (path: string, at: number): boolean => {
       const file = history[at].get(path);
-      if (file?.data === state.get(path)?.file?.data || file?.isUnnoticed) return true;
-      if (file === undefined || file.size < LARGE) return false;
-      // A cut cannot see that a file was closed and opened again between two looks at it.
-      const isOpen = (files: Files) => files.get(path)?.id === file.id && files.get(path)?.isOpen;
-      const [before, after] = [
-        history.slice(Math.max(at - NEAR, 0), at + 1),
-        history.slice(at, at + NEAR),
-      ];
-      return before.some(isOpen) && after.some(isOpen);
+      return file?.data === state.get(path)?.file?.data || file?.isUnnoticed === true;
     };
     const moments: number[] = [];
     for (let at = Math.max(from, this.#floors.get(history) ?? 0); at < history.length; at += 1)

@@ -5,11 +5,11 @@ import { type Amount, type Growth, pastLimits } from "../../../pkg/files/core/gr
 import { planPath, planStart } from "../../../pkg/files/core/plan.js";
 import type { FileRules } from "../../../pkg/files/core/rules.js";
 import type { Reading } from "../../../pkg/files/core/view.js";
-import { type Below, DATABASE, Disk, type File, LARGE, PATHS } from "./cut-disk.js";
+import { type Below, DATABASE, Disk, type File, PATHS } from "./cut-disk.js";
 import type { Entry, Log, Logged } from "./cut-log.js";
 
 /** What the thread does around the cores. A planted bug leaves one out. */
-export type Duty = "recheck" | "stays pending" | "stamps" | "scan";
+export type Duty = "stays pending" | "stamps" | "scan";
 
 export interface Surroundings {
   readonly rules: FileRules;
@@ -64,7 +64,6 @@ export class Member {
     if (this.instance === undefined) return;
     this.instance = undefined;
     this.disk.endSystemCall();
-    this.disk.updateAll({ isOpen: false });
     this.disk.remember();
   }
 
@@ -228,7 +227,7 @@ export class Instance {
     const since = this.#member.disk.history.length - 1;
     const cut = newCut<FileReading>(this.pending, this.#restless);
     this.#member.disk.touched.clear();
-    yield* this.#stabilize(cut, purposes.has("stop") || this.#isInDoubt);
+    yield* this.#stabilize(cut);
     this.suspensions = 0;
     const failed = [...cut.readings.values()].filter(({ kind }) => kind === "failed");
     const isFresh = !purposes.has("start") && failed.some(({ path }) => !this.faults.has(path));
@@ -250,8 +249,8 @@ export class Instance {
     return result;
   }
 
-  *#stabilize(cut: Cut<FileReading>, awaitsAll: boolean): Generator<void> {
-    const { rules, below, omitted, count } = this.#world;
+  *#stabilize(cut: Cut<FileReading>): Generator<void> {
+    const { rules, below, count } = this.#world;
     const growths = new Map<string, Growth>();
     const canFollow = (path: string): boolean => path === DATABASE && this.#hasCursor;
     for (;;) {
@@ -266,11 +265,7 @@ export class Instance {
       }
       const refused = this.#checkLimits(growths, step.paths);
       const paths = [...new Set([...refused.keys(), ...step.paths])];
-      const read = (path: string) =>
-        this.#read(cut, path, refused.has(path), !awaitsAll && !cut.awaited.has(path));
-      for (const path of paths) yield* read(path);
-      for (const path of omitted === "recheck" ? [] : paths)
-        if (cut.readings.get(path)?.kind === "deferred") yield* read(path);
+      for (const path of paths) yield* this.#read(cut, path, refused.has(path));
     }
   }
 
@@ -318,7 +313,7 @@ export class Instance {
       log.violations.add("refused within the limits");
   }
 
-  *#read(cut: Cut<FileReading>, path: string, isRefused: boolean, mayDefer: boolean) {
+  *#read(cut: Cut<FileReading>, path: string, isRefused: boolean) {
     const { log, below } = this.#world;
     const { files } = this.#member.disk;
     yield;
@@ -332,7 +327,6 @@ export class Instance {
       void cut.readings.set(path, { ...blank, ...changes });
     if (isRefused) return set({ kind: "failed" });
     if (file === undefined) return set({});
-    if (file.isOpen && file.size >= LARGE && mayDefer) return set({ kind: "deferred" });
     // A WAL file may have been restarted twice.
     if (path === DATABASE && this.#hasCursor && below(8) > 0) return set({ isFollowed: true });
     yield;

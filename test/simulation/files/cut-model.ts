@@ -204,7 +204,6 @@ function stopCleanly({ instance, disk }: Member): void {
   if (!instance?.isStarted || instance.isStopping || instance.suspensions > 0) return;
   instance.isStopping = true;
   disk.endSystemCall();
-  disk.updateAll({ isOpen: false });
   instance.scan();
   instance.barrier("stop");
 }

@@ -79,11 +79,6 @@ it.each<[string, string, Bug]>([
     { omitted: "stamps" },
   ],
   [
-    "a file that was closed before the followed commit",
-    "no state of the disk",
-    { omitted: "recheck" },
-  ],
-  [
     "a name that stays and is forgotten",
     "acknowledged change missing",
     { omitted: "stays pending" },
