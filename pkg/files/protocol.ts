@@ -57,11 +57,12 @@ export interface FilesHost {
 /**
  * - `unwritable`: the disk lacks the log's version.
  * - `skipped`: the log lacks the disk's version.
+ * - `torn`: the log has a reading during which an outside process was changing the file.
  * - `unwatched`: only scans find the changes in this directory.
  * - `slow`: this database has a rollback journal, and is read whole for each cut.
  */
 export interface Fault {
-  readonly kind: "unwritable" | "skipped" | "unwatched" | "slow";
+  readonly kind: "unwritable" | "skipped" | "torn" | "unwatched" | "slow";
   readonly path: string;
   readonly cause: string;
   /** The replica is at fault, and not the disk. */

@@ -1,5 +1,5 @@
 /**
- * Decides what a cut reads, when its readings are one moment of the disk, and which of them it holds.
+ * Decides what a cut reads, and when its readings are one moment of the disk.
  * The caller passes the barrier before each step, and reports the paths that had an event since the last.
  */
 
@@ -9,6 +9,8 @@ import type { Reading } from "./view.js";
 
 /** Readings with the instance running, and then with it suspended. */
 const ROUNDS_MAX = 3;
+/** How often a cut tries for an undisturbed reading of a database that an outside process writes. */
+const SUSPENSIONS_MAX = 30;
 
 /**
  * - `new`: nothing has been read.
@@ -45,6 +47,7 @@ export interface CutInput {
   readonly wasLong: boolean;
   /** Whether the next reading of this path can follow its WAL file. */
   canFollow(path: string): boolean;
+  isDatabase(path: string): boolean;
 }
 
 export function newCut<R extends Reading>(
@@ -71,7 +74,7 @@ export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES
   const { phase, readings, unread, restless } = cut;
   invariant(phase !== "stable", "a stable cut takes no step");
   for (const path of input.changed) unread.add(path);
-  if (phase === "new") return unread.size === 0 ? finish(cut) : read(cut, "reading", input);
+  if (phase === "new") return unread.size === 0 ? finish(cut, input) : read(cut, "reading", input);
   if (phase === "suspending") return read(cut, "suspended", input);
   for (const [path, { isTorn }] of readings) if (isTorn) unread.add(path);
   const disturbing = [...unread].filter(
@@ -79,28 +82,30 @@ export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES
   );
   const units = new Set(disturbing.map(followedOf));
   const followed = cut.last !== undefined && readings.get(cut.last)?.isFollowed ? cut.last : "";
-  if (rules.isOneMoment(units, followed)) return finish(cut);
+  if (rules.isOneMoment(units, followed)) return finish(cut, input);
   const mayFollow = units.size === 1 && [...units].every(input.canFollow);
   if (phase === "reading" && cut.rounds < ROUNDS_MAX && (input.wasLong || mayFollow))
     return read(cut, phase, input);
-  const counts = phase === "suspended" ? countDisturbances(cut, disturbing) : [];
-  if (cut.suspensions >= ROUNDS_MAX && !rules.mustRepeat(counts, ROUNDS_MAX)) return finish(cut);
+  if (phase === "suspended") countDisturbances(cut, disturbing);
+  return rules.mayRepeat(cut.suspensions, ROUNDS_MAX) ? suspend(cut) : finish(cut, input);
+}
+
+function suspend(cut: Cut): CutStep {
   cut.suspensions += 1;
   cut.phase = "suspending";
   return { kind: "suspend" };
 }
 
 /** What first changes after the first suspended round has nothing of the instance, and is not counted. */
-function countDisturbances(cut: Cut, paths: readonly string[]): number[] {
+function countDisturbances(cut: Cut, paths: readonly string[]): void {
   cut.disturbances ??= new Map([...cut.readings.keys()].map((path) => [unitOf(path), 0]));
   const { disturbances, restless } = cut;
-  return [...new Set(paths.map(unitOf))].flatMap((unit) => {
+  for (const unit of new Set(paths.map(unitOf))) {
     const before = disturbances.get(unit);
-    if (before === undefined) return [];
+    if (before === undefined) continue;
     disturbances.set(unit, before + 1);
     if (before + 1 >= ROUNDS_MAX) restless.add(unit);
-    return before + 1;
-  });
+  }
 }
 
 /** A followed database comes last, so that it has every commit that precedes another reading. */
@@ -117,39 +122,22 @@ function read(cut: Cut, phase: CutPhase, { canFollow }: CutInput): CutStep {
   return { kind: "read", paths };
 }
 
-/** A reading that an event has followed is no state of the disk, unless it has followed a WAL file. */
-function finish(cut: Cut): CutStep {
+/**
+ * Only an outside process can have disturbed a reading by now. Its file is logged as it was read, which
+ * has every change of the suspended instance. A database that was read in that way would be corrupt.
+ */
+function finish(cut: Cut, { isDatabase }: CutInput): CutStep {
   const { readings, unread, restless } = cut;
   const isSound = (path: string): boolean => readings.get(followedOf(path))?.isFollowed === true;
   const unsettled = new Set([...unread].filter((path) => !isSound(path)).map(unitOf));
+  const unusable: [string, Reading][] = [];
   for (const [path, reading] of unsettled.size + restless.size > 0 ? readings : []) {
-    if (unsettled.has(unitOf(path))) readings.set(path, { ...reading, kind: "deferred" });
-    else restless.delete(unitOf(path));
+    const unit = unitOf(path);
+    if (!unsettled.has(unit)) restless.delete(unit);
+    else if (reading.kind === "interrupted" || isDatabase(unit)) unusable.push([path, reading]);
   }
+  if (unusable.length > 0 && cut.suspensions < SUSPENSIONS_MAX) return suspend(cut);
+  for (const [path, reading] of unusable) readings.set(path, { ...reading, kind: "failed" });
   cut.phase = "stable";
   return { kind: "stable" };
-}
-
-/**
- * The readings that a stable cut logs. Content keeps its former name while its new one is not logged.
- * @param unloggedInodes - of the files that earlier cuts could not log
- */
-export function heldBy<R extends Reading>(
-  { phase, readings }: Cut<R>,
-  unloggedInodes: Iterable<number | undefined>,
-  rules: FileRules = FILE_RULES,
-): R[] {
-  invariant(phase === "stable", "only a stable cut is logged");
-  const all = [...readings.values()];
-  const unlogged = new Set(unloggedInodes);
-  for (const { kind, inode } of all) if (kind !== "read") unlogged.add(inode);
-  let held = all.filter(({ kind }) => kind === "read");
-  // In a chain of renames, each name that stays keeps the next one too.
-  for (;;) {
-    const stays = (one: R): boolean => rules.keepsContent(one.releasedInode, unlogged);
-    const staying = held.filter(stays);
-    if (staying.length === 0) return held;
-    held = held.filter((one) => !stays(one));
-    for (const { inode } of staying) unlogged.add(inode);
-  }
 }

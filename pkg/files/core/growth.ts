@@ -7,15 +7,13 @@ export interface Amount {
 
 /** What the change of one path adds, which may be negative. */
 export interface Growth extends Amount {
-  /** It was past a limit before, and so is the first to stay out. */
-  readonly isExcused: boolean;
   isDatabase(path: string): boolean;
 }
 
 /**
  * The growth of a database is never refused, and never the reason to refuse a rename.
  * @param room - what the limits leave before the cut
- * @returns the paths that stay out, each with the limit that it would pass
+ * @returns the paths that take the cut past a limit, each with that limit
  */
 export function pastLimits(
   growths: ReadonlyMap<string, Growth>,
@@ -29,7 +27,7 @@ export function pastLimits(
     if (sum(all) <= Math.max(room[limit], 0)) continue;
     const plain = all.filter(([path, one]) => !one.isDatabase(path));
     let excess = Math.min(sum(all) - room[limit], sum(plain));
-    plain.sort(([, a], [, b]) => Number(b.isExcused) - Number(a.isExcused) || b.bytes - a.bytes);
+    plain.sort(([, a], [, b]) => b.bytes - a.bytes);
     for (const [path, one] of plain) {
       if (excess <= 0 || one[limit] <= 0) continue;
       refused.set(path, limit);

@@ -35,14 +35,9 @@ export const FILE_RULES = {
     return isRestless && isSuspended;
   },
 
-  /** FS-4: no cut leaves out a change of the instance before that file has disturbed `max` suspensions. */
-  mustRepeat(disturbances: readonly number[], max: number): boolean {
-    return disturbances.some((count) => count < max);
-  },
-
-  /** FS-10: a file that is among `inodes` stays in the log under one of its names. */
-  keepsContent(inode: number | undefined, inodes: ReadonlySet<number | undefined>): boolean {
-    return inode !== undefined && inodes.has(inode);
+  /** FS-4: an outside process, which no suspension stops, must not hold up a cut. */
+  mayRepeat(suspensions: number, max: number): boolean {
+    return suspensions < max;
   },
 
   /** FS-11: the disk is then a later state of the log's files, as after a crash of one machine. */

@@ -34,16 +34,15 @@ export interface PathView {
 
 /** What a cut has found at one path. */
 export interface Reading {
-  /** `deferred`: an outside process keeps changing it. `failed`: it is unreadable, or past a limit. */
-  readonly kind: "read" | "deferred" | "failed";
+  /**
+   * - `interrupted`: the file has shrunk or gone during the reading, which therefore has no content.
+   * - `failed`: it is unreadable, or past a limit, so the cut cannot be logged.
+   */
+  readonly kind: "read" | "interrupted" | "failed";
   /** It changed while it was being read, also if no event says so. */
   readonly isTorn: boolean;
   /** It has followed a WAL file, and so is one moment of that database, whatever its events. */
   readonly isFollowed: boolean;
-  /** Of the file that is there. */
-  readonly inode: number | undefined;
-  /** Of the file that the log has under this name, if that is no longer there. */
-  readonly releasedInode: number | undefined;
 }
 
 export interface StartView {

@@ -28,6 +28,7 @@ export function problemsOf(status: FilesStatus, { hasPlainBackup }: FileSettings
   return [
     ...problemIf("files_not_replicated", failure, { remedy: { text: "restart the node" } }),
     ...problemIf("files_not_replicated", describe(status, "skipped", "is not replicated")),
+    ...problemIf("files_not_replicated", describe(status, "torn", "may be logged half written")),
     ...problemIf("files_unwritable", describe(status, "unwritable", "cannot be written"), {
       ...(status.faults.some(({ isCorrupt }) => isCorrupt) && { remedy: REPAIR }),
     }),

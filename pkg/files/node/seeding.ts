@@ -2,6 +2,7 @@
 
 import { messageOf } from "../../base/message-of.js";
 import type { MemberCalls, MemberResponse } from "../../replication/client/member-calls.js";
+import { ReplicationError } from "../../replication/errors.js";
 import { delay, type Logger } from "../../runtime/index.js";
 import { systemTimers } from "../../runtime/node/time.js";
 import { FILE_LIMITS } from "../limits.js";
@@ -21,6 +22,8 @@ interface SeedResponse {
   readonly wasAdopted: boolean;
   readonly isDone: boolean;
   readonly failure?: string | undefined;
+  /** The member has a file that cannot be logged. */
+  readonly isRefused?: boolean | undefined;
 }
 
 export interface SeedingDeps {
@@ -34,7 +37,7 @@ export interface SeedingDeps {
 
 export class Seeding {
   readonly #deps: SeedingDeps;
-  #job: { readonly id: string; isDone: boolean; failure?: string } | undefined;
+  #job: (Omit<SeedResponse, "wasAdopted"> & { readonly id: string }) | undefined;
 
   constructor(deps: SeedingDeps) {
     this.#deps = deps;
@@ -63,10 +66,12 @@ export class Seeding {
     const request = { id: randomName(), roots };
     for (;;) {
       const [response] = await this.#call(node, request);
-      const { isDone, failure } =
+      const { isDone, failure, isRefused }: Omit<SeedResponse, "wasAdopted"> =
         response && "value" in response
           ? response.value
           : { isDone: true, failure: "it does not respond" };
+      // FS-12: the application would start without that member's data.
+      if (isRefused) throw new Error(`on ${node}, ${failure}`);
       const text = `[files] ${node} has not supplied its files (${failure}), and will set aside those that the log lacks`;
       if (failure !== undefined) this.#deps.logger.log("warn", "files_not_supplied", text);
       if (isDone) return;
@@ -84,14 +89,17 @@ export class Seeding {
 
   #respond({ id, roots = [] }: SeedRequest): SeedResponse {
     if (id !== undefined && id !== this.#job?.id) {
-      const job: { id: string; isDone: boolean; failure?: string } = { id, isDone: false };
+      const job = { id, isDone: false };
       this.#job = job;
       this.#deps.supply(roots).then(
         () => Object.assign(job, { isDone: true }),
-        (error: unknown) => Object.assign(job, { isDone: true, failure: messageOf(error) }),
+        (error: unknown) => {
+          const isRefused = error instanceof ReplicationError && error.code === "INVALID";
+          Object.assign(job, { isDone: true, failure: messageOf(error), isRefused });
+        },
       );
     }
-    const { isDone = false, failure } = this.#job ?? {};
-    return { wasAdopted: this.#deps.wasAdopted, isDone, failure };
+    const { isDone = false, failure, isRefused } = this.#job ?? {};
+    return { wasAdopted: this.#deps.wasAdopted, isDone, failure, isRefused };
   }
 }

@@ -11,17 +11,19 @@ import {
   type FileContent,
   type FilesEntry,
   isRegular,
+  nameOf,
 } from "../../sqlite/format/files.js";
-import { type Cut, heldBy, newCut, stepCut } from "../core/cut.js";
+import { type Cut, newCut, stepCut } from "../core/cut.js";
 import { type Growth, pastLimits } from "../core/growth.js";
 import { ChangedMeanwhile, isPaged, type Pause } from "../disk/read-disk.js";
 import { belongsToDatabase } from "../disk/side-files.js";
 import { FILE_LIMITS } from "../limits.js";
+import type { Fault } from "../protocol.js";
 import type { MemberDeps } from "./deps.js";
 import { LostDirectory, type Place, statPlace } from "./directories.js";
 import { type KnownBlocks, partsOf, wholeOf } from "./patches.js";
 import { PathReader, type PathReading, type ReadContext } from "./path-reader.js";
-import { Publisher, type Sending, Unloggable } from "./publisher.js";
+import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.js";
 import { Superseded } from "./replica-access.js";
 import { Spool } from "./spool.js";
 import type { Stager } from "./stager.js";
@@ -44,7 +46,7 @@ export interface CutRequest {
 
 export interface TakenCut {
   readonly cut: Cut<PathReading>;
-  /** What it has held, each with the log's version, which is now that content. */
+  /** Its readings, each with the log's version, which is now that content. */
   readonly logged: readonly (readonly [PathReading, LoggedFile | undefined])[];
 }
 
@@ -105,10 +107,8 @@ export class Cutter {
       await this.#stabilize(attempt).finally(() => this.#resume());
       attempt.growths.clear();
       if (!request.accepts(cut)) return undefined;
-      const unlogged = [...faults].flatMap(([file, { inode }]) =>
-        cut.readings.has(file) ? [] : inode,
-      );
-      return { cut, logged: await this.#log(attempt, heldBy(cut, unlogged)) };
+      refuseFailed(cut, faults);
+      return { cut, logged: await this.#log(attempt) };
     } finally {
       progress.transfer = null;
       this.#isLarge = () => false;
@@ -123,7 +123,7 @@ export class Cutter {
     for (let wasLong = false; ;) {
       const changed = await request.changes(cut, pause);
       this.#sending.signal.throwIfAborted();
-      const step = stepCut(cut, { changed, wasLong, canFollow });
+      const step = stepCut(cut, { changed, wasLong, canFollow, isDatabase: belongsToDatabase });
       const startMs = systemClock.monotonicMs();
       if (step.kind === "stable") return;
       if (step.kind === "read") await this.#read(attempt, step.paths);
@@ -194,7 +194,7 @@ export class Cutter {
         const blank = this.reader.blank(at, stats);
         const failed = { ...blank, kind: "failed", error: error as Error } as const;
         const isTorn = error instanceof ChangedMeanwhile;
-        cut.readings.set(file, isTorn ? { ...blank, isTorn } : failed);
+        cut.readings.set(file, isTorn ? { ...blank, kind: "interrupted", isTorn } : failed);
       }
       // Whether a WAL file is applied or logged depends on its database.
       const wal = `${file}-wal`;
@@ -212,7 +212,7 @@ export class Cutter {
     { request, growths, pause }: Attempt,
     paths: readonly string[],
   ): Promise<Map<string, "count" | "bytes">> {
-    const { replica, faults } = this.#deps;
+    const { replica } = this.#deps;
     const directories = new Set<string>();
     for (const file of paths) {
       const at = request.placeAt(file);
@@ -223,8 +223,7 @@ export class Cutter {
         const count = Number(stats?.isDirectory() === false) - Number(isCounted(before));
         const bytes = (stats?.isFile() ? stats.size : 0) - (before?.size ?? 0);
         const isDatabase = before || SIDE_NAME.test(file) ? belongsToDatabase : isNoDatabase;
-        if (count || bytes)
-          growths.set(file, { count, bytes, isDatabase, isExcused: faults.has(file) });
+        if (count || bytes) growths.set(file, { count, bytes, isDatabase });
       } catch {
         // Its reading fails.
       }
@@ -235,11 +234,12 @@ export class Cutter {
     return pastLimits(growths, { count: filesMax - count, bytes: totalBytesMax - bytes });
   }
 
-  async #log(attempt: Attempt, held: readonly PathReading[]): Promise<TakenCut["logged"]> {
+  async #log(attempt: Attempt): Promise<TakenCut["logged"]> {
     const { replica } = this.#deps;
     const { source, signal } = this.#sending;
     invariant(!this.isSuspending, "nothing is sent while the instance is suspended");
     signal.throwIfAborted();
+    const held = [...attempt.cut.readings.values()];
     this.#number += 1;
     const publisher = new Publisher(this.#deps, this.#sending, this.#number);
     const sent = new Set<PathReading>();
@@ -260,7 +260,7 @@ export class Cutter {
   /** @returns false if the log has that content */
   async #add({ spool }: Attempt, to: Publisher, reading: PathReading): Promise<boolean> {
     const { at, base, edits } = reading;
-    invariant(reading.kind === "read" && !reading.isTorn, "a cut holds only sound readings");
+    invariant(reading.kind === "read", "FS-12: a cut is logged whole or not at all");
     const { files } = this.#deps.replica;
     const logged = files.get(at);
     if ((logged?.index ?? 0) !== base) throw new Superseded(`${at.file} has another version`);
@@ -293,6 +293,19 @@ export class Cutter {
     }
     return isSent;
   }
+}
+
+/** FS-12: the rest of such a cut could delete the files whose content has moved into the failed one. */
+function refuseFailed({ readings }: Cut<PathReading>, faults: MemberDeps["faults"]): void {
+  let first: Fault | undefined;
+  for (const { at, kind, error } of readings.values()) {
+    if (kind !== "failed") continue;
+    const cause = error?.message ?? "a program outside the application keeps changing it";
+    const fault = { kind: "skipped", path: nameOf(at), cause } as const;
+    faults.set(at.file, fault);
+    first ??= fault;
+  }
+  if (first !== undefined) throw unloggablePath(first);
 }
 
 const isNoDatabase = (): boolean => false;

@@ -15,8 +15,8 @@ export interface MemberDeps {
   readonly powerLoss: PowerLoss;
   readonly setAside: SetAside;
   readonly writers: Pick<Writers, "pids" | "suspend">;
-  /** By the path on the disk. `inode` is that of a file that the log lacks. */
-  readonly faults: Map<string, Fault & { readonly inode?: number | undefined }>;
+  /** By the path on the disk. */
+  readonly faults: Map<string, Fault>;
   readonly progress: { transfer: Transfer | null; longestSuspensionMs: number };
   /** The node's own, on the volume of the log. */
   readonly directory: string;

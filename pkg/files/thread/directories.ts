@@ -16,6 +16,12 @@ export interface Place extends FilePath {
   readonly file: string;
 }
 
+export class InvalidName extends Error {
+  constructor() {
+    super("its name is not valid UTF-8");
+  }
+}
+
 /** FS-5: what is missing below this path was not deleted. */
 export class LostDirectory extends Error {
   constructor(name: string, cause: string) {
@@ -148,6 +154,6 @@ export function statPlace(at: Place, directories = new Set<string>()): Stats | u
   const name = path.basename(at.file);
   // Node.js puts this character in place of such bytes, and then does not find the file.
   if (stats === undefined && name.includes("\ufffd") && readdirSync(parent).includes(name))
-    throw new Error("its name is not valid UTF-8");
+    throw new InvalidName();
   return stats;
 }

@@ -5,6 +5,7 @@ import path from "node:path";
 import { messageOf } from "../../base/message-of.js";
 import { replicatedFilesDirectory, setAsideFilesDirectory } from "../../data-dir/layout.js";
 import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
+import { ReplicationError } from "../../replication/errors.js";
 import type { Cancel } from "../../runtime/index.js";
 import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
 import { nameOf } from "../../sqlite/format/files.js";
@@ -25,11 +26,11 @@ import { Following, isSeeded } from "./following.js";
 import { type ListedFile, listLogged, listSetAside, type SetAsideEntry } from "./listing.js";
 import { PowerLoss } from "./power-loss.js";
 import { publishSet } from "./publish-set.js";
-import { Publisher, type Sending } from "./publisher.js";
+import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.js";
 import { notLogged, Publishing, ReplacedInUse } from "./publishing.js";
 import { FileRecord, stampToRecord } from "./record.js";
 import { ReplicaAccess, Superseded } from "./replica-access.js";
-import type { Root } from "./root.js";
+import { type Root, sharedFault } from "./root.js";
 import { checkPatchedFiles } from "./start-check.js";
 
 const PASSES_MAX = 3;
@@ -100,7 +101,10 @@ export class FileMember {
     return this.#deps.directories.roots.flatMap(({ name }) => (isSeeded(name, totals) ? [] : name));
   }
 
-  /** Publishes those of this member's files that the log lacks. */
+  /**
+   * Publishes those of this member's files that the log lacks.
+   * @throws ReplicationError `INVALID` if one cannot be logged
+   */
   async seed(roots: readonly string[], term: number | undefined): Promise<void> {
     const { directories } = this.#deps;
     const state = this.#enter("seeding", term, roots);
@@ -108,11 +112,14 @@ export class FileMember {
     await this.#exclusive(state, async () => {
       state.following.seenIndex = undefined;
       const places = await state.following.pass("seeding", true);
+      this.#refuseSkipped();
       const files = new Set(places.map(({ file }) => file));
       // Another member has supplied the database of such a journal.
       const own = places.filter(({ file }) => files.has(unitOf(file)) || !isJournal(file));
       own.sort((a, b) => (a.file < b.file ? -1 : 1));
       while (own.length > 0) await this.#supply(cutter, own.splice(0, FILE_LIMITS.seededFilesMax));
+    }).catch((error: unknown) => {
+      throw error instanceof Unloggable ? new ReplicationError("INVALID", error.message) : error;
     });
     for (const root of directories.active) directories.recordRoot(root, true);
     if (this.#state === state) this.suspend();
@@ -125,16 +132,19 @@ export class FileMember {
 
   /**
    * Brings the disk and the log into agreement, and from then on publishes the disk's changes.
-   * @throws Error if the disk lacks one of the log's files
+   * @throws Error if the disk lacks one of the log's files, or has one that cannot be logged
    */
   async start(term: number): Promise<void> {
     const state = this.#enter("starting", term);
     const plan = await this.#exclusive(state, () => this.#prepare(state));
     const { stay, following } = state;
+    let hasStarted = false;
     const onFailure = (error: Error): void => {
-      if (error instanceof LostDirectory) this.#setUnclean({});
+      // FS-12: what an instance has left is set aside. What a start has found stays, and refuses it.
+      if ((hasStarted && error instanceof Unloggable) || error instanceof LostDirectory)
+        this.#setUnclean({});
       if (error instanceof ReplacedInUse) this.#deps.host.restart();
-      else this.#deps.host.fail(error.message);
+      else if (hasStarted) this.#deps.host.fail(error.message);
     };
     const changes = this.#changes;
     const publishing = new Publishing({ ...this.#deps, changes, following, onFailure }, stay);
@@ -145,9 +155,11 @@ export class FileMember {
       await publishing.barrier("start");
     } catch (error) {
       if (plan === "disk" && Object(error).cause instanceof LostDirectory) return this.start(term);
-      // The application may be the one that can free space.
-      if (!isDiskRefusal(error)) throw error;
+      // The application may be the one that can free space. Until then, every barrier fails.
+      if (!isDiskRefusal(error)) throw Object(error).cause ?? error;
     }
+    hasStarted = true;
+    this.#setUnclean({ source: stay.source, layout: this.#deps.directories.layout });
   }
 
   /** Keeps the disk current while another member leads. */
@@ -311,7 +323,6 @@ export class FileMember {
     return result;
   }
 
-  /** What cannot be logged is left to the start, which reports it or sets it aside. */
   async #supply(cutter: Cutter, places: readonly Place[]): Promise<void> {
     const { directories, record, replica } = this.#deps;
     const readMs = systemClock.wallMs();
@@ -332,7 +343,7 @@ export class FileMember {
   }
 
   /** FS-11: decides all listed paths together, and leaves pending what the first cut publishes. */
-  async #prepare({ stay, following }: State): Promise<ReturnType<typeof planStart>> {
+  async #prepare({ following }: State): Promise<ReturnType<typeof planStart>> {
     const { directories, faults, powerLoss, record, replica } = this.#deps;
     following.seenIndex = undefined;
     following.noteLog();
@@ -365,11 +376,17 @@ export class FileMember {
     const [restless] = this.#changes.pending.keys();
     const fault = [...faults.values()].find(({ kind }) => kind === "unwritable");
     if (fault) throw new Error(`${fault.path} cannot be written: ${fault.cause}`);
+    this.#refuseSkipped();
     if (restless) throw new Error(`${restless} cannot be written: it keeps changing`);
     for (const { file } of edited) this.#changes.report(file);
     this.#settle(true);
-    this.#setUnclean({ source: stay.source, layout: directories.layout });
     return plan;
+  }
+
+  /** FS-12: a path that could not be compared may differ from the log. */
+  #refuseSkipped(): void {
+    const fault = this.#deps.faults.values().find(({ kind }) => kind === "skipped");
+    if (fault) throw unloggablePath(fault);
   }
 
   /** FS-5: it is more likely that the files were lost with the node than that the application deleted all. */
@@ -448,9 +465,4 @@ export class FileMember {
 
 function sendingOf(stay: Stay): Sending {
   return { ...stay, isAwaited: () => false, onFailure: () => {} };
-}
-
-function sharedFault({ name }: Root): Fault {
-  const cause = "another member uses the same directory: give each member its own";
-  return { kind: "skipped", path: name, cause };
 }

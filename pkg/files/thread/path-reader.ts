@@ -63,15 +63,11 @@ export class PathReader {
     stats: Stats | undefined,
     logged = this.#deps.replica.files.get(at),
   ): PathReading {
-    const known = isRegular(logged?.content) ? inodeOf(this.#deps.record.get(at)) : undefined;
-    const inode = stats?.isFile() ? stats.ino : undefined;
     return {
       at,
       kind: "read",
       isTorn: false,
       isFollowed: false,
-      inode,
-      releasedInode: known === inode ? undefined : known,
       base: logged?.index ?? 0,
       content: undefined,
       stamp: stampOf(at.file, stats),

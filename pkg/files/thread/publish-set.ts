@@ -55,7 +55,7 @@ export async function publishSet(
     accepts({ readings }) {
       if ([...readings.values()].some(({ base }) => base > keptIndex))
         throw new Superseded("a newer version is not set aside");
-      const left = [...readings.values()].find(({ kind }) => kind !== "read");
+      const left = [...readings.values()].find(({ kind, isTorn }) => kind !== "read" || isTorn);
       const cause = messageOf(left?.error ?? "it is being written");
       return !left || refuse("CONFLICT", `${nameOf(left.at)}: ${cause}`, "name the other paths");
     },

@@ -6,10 +6,16 @@ import { systemTimers } from "../../runtime/node/time.js";
 import { freeBytes } from "../../runtime/node/volume.js";
 import type { FileChange, FilesEntry } from "../../sqlite/format/files.js";
 import { FILE_LIMITS } from "../limits.js";
+import type { Fault } from "../protocol.js";
 import type { MemberDeps, Stay } from "./deps.js";
 
 /** FS-12: nothing that follows this change may be acknowledged. */
 export class Unloggable extends Error {}
+
+export function unloggablePath({ path, cause }: Fault): Unloggable {
+  const remedy = "correct that, remove it, or list it in NORNICDB_LOCAL_FILES";
+  return new Unloggable(`${path} cannot be replicated (${cause}): ${remedy}`);
+}
 
 const isTransient = (error: unknown): boolean =>
   error instanceof ReplicationError && (isTransientCode(error.code) || error.outcome === "unknown");

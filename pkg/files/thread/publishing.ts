@@ -8,7 +8,7 @@ import { type Cancel, delay } from "../../runtime/index.js";
 import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.js";
 import { CorruptFiles } from "../../sqlite/file/file-tables.js";
 import { isRegular, nameOf } from "../../sqlite/format/files.js";
-import type { Cut } from "../core/cut.js";
+import { type Cut, unitOf } from "../core/cut.js";
 import { FileImage } from "../disk/file-image.js";
 import { stampOf, statOf } from "../disk/read-disk.js";
 import { belongsToDatabase } from "../disk/side-files.js";
@@ -19,16 +19,17 @@ import type { MemberDeps, Stay } from "./deps.js";
 import { LostDirectory, type Place } from "./directories.js";
 import type { Following } from "./following.js";
 import type { PathReading } from "./path-reader.js";
-import { Publisher, type Sending, Unloggable } from "./publisher.js";
+import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.js";
 import { doubted, stampToRecord } from "./record.js";
 import { Superseded } from "./replica-access.js";
+import { sharedFault } from "./root.js";
 import { Stager } from "./stager.js";
 
 /**
  * - `commit`: fails with the first entry that does, as its own would.
  * - `response`: a lost quorum only delays it.
  * - `stop`: follows the instance.
- * - `start`: a path that cannot be logged is reported, and blocks nothing from then on.
+ * - `start`: precedes the instance, and always has an entry.
  */
 export type Purpose = "commit" | "response" | "stop" | "start";
 
@@ -43,7 +44,7 @@ export class ReplacedInUse extends Unloggable {}
 export interface PublishingDeps extends MemberDeps {
   readonly changes: Changes;
   readonly following: Following;
-  /** The instance must end. Its disk is no state of the log's files if a directory was lost. */
+  /** The instance must end. */
   onFailure(error: Error): void;
 }
 
@@ -276,21 +277,16 @@ export class Publishing {
     purposes: ReadonlySet<Purpose>,
     waitedMs: (file: string) => number,
   ): boolean {
-    const { changes, faults, following, replica } = this.#deps;
+    const { changes, directories, following, replica } = this.#deps;
     // FS-5: a loss is reported once, and a tick may have received it while this cut was read.
     if (this.#failure !== undefined) throw this.#failure;
     invariant(changes.isRunning, "only the application's disk is published");
     const all = [...readings.values()];
     if (all.some(({ base }) => base > (following.seenIndex ?? 0)))
       throw new Superseded("another member has published a file");
-    const failed = all.filter(({ kind }) => kind === "failed");
-    const fresh = purposes.has("start") ? undefined : failed.find(({ at }) => !faults.has(at.file));
-    for (const { at, error, inode } of failed)
-      faults.set(at.file, { kind: "skipped", path: nameOf(at), cause: messageOf(error), inode });
-    if (fresh !== undefined)
-      throw new Unloggable(
-        `${nameOf(fresh.at)} cannot be replicated (${messageOf(fresh.error)}): remove it, or list it in NORNICDB_LOCAL_FILES`,
-      );
+    // Its paths have no readings.
+    const shared = directories.roots.find(({ isShared }) => isShared);
+    if (shared) throw unloggablePath(sharedFault(shared));
     const removed = all.flatMap(({ at, content, base, kind }) => {
       const before = content || base === 0 || kind !== "read" ? undefined : replica.files.get(at);
       return before?.content ? { at, kind: before.content.kind } : [];
@@ -304,18 +300,11 @@ export class Publishing {
   #settle({ cut, logged }: TakenCut): void {
     const { changes, faults } = this.#deps;
     const { reader, restless } = this.#cutter;
-    const held = new Set(logged.map(([reading]) => reading));
-    for (const [file, reading] of cut.readings) {
-      const { kind, at, inode } = reading;
-      if (kind === "failed" || held.has(reading)) changes.pending.delete(file);
-      if (held.has(reading)) faults.delete(file);
-      const isRestless = kind === "deferred" && restless.has(file);
-      if (kind === "read" ? held.has(reading) : !isRestless) continue;
-      const cause =
-        kind === "read"
-          ? "its former content was renamed to a path that is not replicated"
-          : "a program outside the application keeps changing it";
-      faults.set(file, { kind: "skipped", path: nameOf(at), cause, inode });
+    for (const [file, { at }] of cut.readings) {
+      changes.pending.delete(file);
+      const cause = "a program outside the application keeps changing it";
+      if (restless.has(unitOf(file))) faults.set(file, { kind: "torn", path: nameOf(at), cause });
+      else faults.delete(file);
     }
     const nowMs = systemClock.monotonicMs();
     for (const file of cut.unread) if (!changes.pending.has(file)) changes.pending.set(file, nowMs);

@@ -1,6 +1,7 @@
 /** Compares one path with the log and the record, and performs the steps that the core plans. */
 
-import { readdirSync, type Stats } from "node:fs";
+import { readdirSync, renameSync, type Stats } from "node:fs";
+import path from "node:path";
 import { invariant } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { systemClock } from "../../runtime/node/time.js";
@@ -23,7 +24,7 @@ import {
 } from "../disk/write-disk.js";
 import { FILE_LIMITS } from "../limits.js";
 import type { MemberDeps, Stay } from "./deps.js";
-import { type Place, statPlace } from "./directories.js";
+import { InvalidName, type Place, statPlace } from "./directories.js";
 import { NO_VERSION, type RecordedFile, stampToRecord } from "./record.js";
 import { Superseded } from "./replica-access.js";
 
@@ -64,7 +65,13 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
   let steps: readonly Step[] = [];
   try {
     faults.delete(at.file);
-    const found = await inspect(deps, at, attempt.pause);
+    const found = await inspect(deps, at, attempt.pause).catch((error: unknown) => {
+      const isLocal =
+        attempt.phase === "idle" || (attempt.phase === "starting" && !at.listed.isTrusted);
+      if (!(error instanceof InvalidName && isLocal)) throw error;
+      moveInvalidNamesAside(deps, at);
+      return inspect(deps, at, attempt.pause);
+    });
     const { logged, stamp } = found;
     steps = plan(deps, found, attempt);
     if (steps.includes("keep logged") && logged?.content && logged.content.kind !== "directory")
@@ -244,6 +251,15 @@ function moveAside({ setAside, host }: MemberDeps, at: Place): void {
   const target = setAside.move(at, at.file);
   const text = `[files] ${nameOf(at)} had content that the log lacks, and was moved to ${target}`;
   host.log("warn", "file_set_aside", text);
+}
+
+/** FS-12: such a file, as from an archive, has ended the last instance, and must not refuse the next. */
+function moveInvalidNamesAside(deps: MemberDeps, at: Place): void {
+  const { dir, base } = path.parse(at.file);
+  for (const name of readdirSync(dir, "buffer").filter((one) => `${one}` === base)) {
+    renameSync(Buffer.concat([Buffer.from(`${dir}/`), name]), at.file);
+    moveAside(deps, at);
+  }
 }
 
 function versionOf({ source, index, content }: LoggedFile | RecordedFile): Version {

@@ -4,6 +4,7 @@ import type { FileLock } from "../../runtime/index.js";
 import { takeKernelLock } from "../../runtime/node/kernel-lock.js";
 import { statOf } from "../disk/read-disk.js";
 import { type ListedPath, OWN_PREFIX } from "../listed-paths.js";
+import type { Fault } from "../protocol.js";
 
 export const ABSENT = "absent";
 
@@ -96,6 +97,11 @@ export class Root implements ListedPath {
     this.#lock = { file, held: takeKernelLock(file) };
     this.isShared = this.#lock.held === undefined;
   }
+}
+
+export function sharedFault({ name }: Root): Fault {
+  const cause = "another member uses the same directory: give each member its own";
+  return { kind: "skipped", path: name, cause };
 }
 
 /** An overlay file system counts no links of a directory. */

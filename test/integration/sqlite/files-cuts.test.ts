@@ -247,30 +247,51 @@ describe("only changed bytes travel", () => {
 
 describe("a change that cannot be logged", () => {
   it.each([
-    ["past the number of files", { filesMax: 1 }, "b", /limit of 1 files/],
+    ["past the number of files", { filesMax: 2 }, "b", /limit of 2 files/],
     ["past the total size", { totalBytesMax: 4 }, "b", /exceed the limit/],
     ["past the free space", { spaceFactor: 1e15 }, "b", /free space/],
     ["with a name in Latin-1", {}, "caf\xe9", /not valid UTF-8/],
   ])(
-    "FS-12 a file %s ends the instance, and the next can delete it",
+    "FS-12 a file %s ends the instance, and the next starts on the last cut",
     async (_, limits, name, cause) => {
-      const { leader, follower } = await pair({ "data/a": "abc" });
-      const file = Buffer.from(leader.at(`data/${name}`), "latin1");
+      const parts = { "data/a": "abc", "data/c": "" };
+      const { leader, follower } = await pair(parts);
       limit(limits);
-      fs.writeFileSync(file, "def");
+      // As a compaction does, which deletes the files whose content it has merged.
+      for (const one of [name, "d"])
+        fs.writeFileSync(Buffer.from(leader.at(`data/${one}`), "latin1"), "abcdef");
+      fs.rmSync(leader.at("data/a"));
       for (const _ of ["a commit", "any later one"])
         await expect(leader.commit()).rejects.toThrow(cause);
       expect(leader.failures).toEqual([expect.stringMatching(cause)]);
-      await leader.lead();
       expect(await problemCodes(leader)).toContain("files_not_replicated");
-      fs.chmodSync(leader.at("data/a"), 0o600);
+      await leader.lead();
       await leader.commit();
-      fs.rmSync(file);
-      await leader.commit();
+      expect([leader.tree(), (await follower.follow()).tree()]).toEqual([parts, parts]);
+      expect(leader.setAside()).toEqual(Array(2).fill(expect.stringMatching(/: abcdef$/)));
       expect([(await leader.member.status()).faults, leader.failures.length]).toEqual([[], 1]);
-      await expectSame(follower, leader);
     },
   );
+
+  it.each([
+    ["its first", "is past a limit", "large", false],
+    ["its first", "has a name in Latin-1", "caf\xe9", false],
+    ["a later", "is past a limit", "large", true],
+    ["a later", "has a name in Latin-1", "caf\xe9", true],
+  ])("FS-12 %s start is refused while a file %s", async (_, __, name, hasRun) => {
+    const leader = new Disk(new FileLog(), { "data/a": "a" });
+    if (hasRun) (await leader.lead()).stop();
+    limit({ totalBytesMax: 10 });
+    const file = Buffer.from(leader.at(`data/${name}`), "latin1");
+    fs.writeFileSync(file, name.repeat(2).padEnd(name === "large" ? 11 : 0));
+    leader.write("data/b", "b");
+    for (const _ of ["a start", "its repetition"])
+      await expect(leader.lead()).rejects.toThrow(/cannot be replicated.*NORNICDB_LOCAL_FILES/);
+    expect(await leader.logged()).toEqual(hasRun ? ["data/a"] : []);
+    fs.rmSync(file);
+    await leader.lead();
+    expect([await leader.logged(), leader.setAside()]).toEqual([["data/a", "data/b"], []]);
+  });
 
   it("the limits warn at 80 %", async () => {
     const { leader } = await pair({ "data/a": "12345678" });

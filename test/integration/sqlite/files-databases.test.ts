@@ -321,7 +321,7 @@ describe("beside a process that writes without a pause", requires("linux"), () =
     },
   );
 
-  it("a file that an outside process keeps changing is reported, and delays nothing", async () => {
+  it("a file that an outside process keeps changing is logged, and reported", async () => {
     const { leader } = await leading();
     const script = `const fs = require("fs"), fd = fs.openSync("data/busy", "w");
       fs.writeSync(fd, Buffer.alloc(30e6)); fs.writeSync(1, "ready");
@@ -330,7 +330,7 @@ describe("beside a process that writes without a pause", requires("linux"), () =
     const faults = async () => (await leader.member.status()).faults;
     leader.write("data/b", "b");
     await leader.commit();
-    expect(await leader.logged()).toEqual(["data/a", "data/b"]);
+    expect(await leader.logged()).toEqual(["data/a", "data/b", "data/busy"]);
     expect(await faults()).toMatchObject([{ path: "data/busy", cause: /outside/ }]);
     child.kill("SIGKILL");
     await once(child, "exit");

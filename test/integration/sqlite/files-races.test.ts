@@ -2,6 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
+import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { SetAside } from "../../../pkg/files/disk/set-aside.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
@@ -73,12 +74,15 @@ it(
     for (const name of ["outside", "own"]) leader.write(`data/${name}`, "acknowledged");
     await leader.commit();
     expect(await faults()).toEqual(["data/outside"]);
-    expect(await successor()).toEqual({ "data/own": "acknowledged" });
+    expect(await successor()).toEqual({
+      "data/own": "acknowledged",
+      "data/outside": expect.any(String),
+    });
   },
 );
 
 it(
-  "FS-4 a busy file is logged again once the outside program has ended",
+  "FS-4 a busy file is no problem once the outside program has ended",
   requires("linux"),
   async () => {
     const { leader, faults } = await leaderOf();
@@ -97,7 +101,7 @@ it(
 );
 
 it(
-  "FS-10 a name that waits for its former content is reported, and follows it",
+  "FS-10 a rotation is in the cut although an outside program keeps touching the file",
   requires("linux"),
   async () => {
     const { leader, successor, faults } = await leaderOf({ "data/log": "first" });
@@ -108,13 +112,34 @@ it(
     fs.renameSync(leader.at("data/log"), leader.at("data/log.1"));
     leader.write("data/log", "second");
     await leader.commit();
-    expect(await faults()).toEqual(["data/log", "data/log.1"]);
+    expect(await faults()).toEqual(["data/log.1"]);
+    expect(await successor()).toEqual({ "data/log": "second", "data/log.1": "first" });
     isRestless = false;
     await leader.commit();
-    expect(await successor()).toEqual({ "data/log": "second", "data/log.1": "first" });
     expect(await faults()).toEqual([]);
   },
 );
+
+it.each([
+  ["is read again until it is undisturbed", 10],
+  ["ends the instance if it never is", Number.POSITIVE_INFINITY],
+])("FS-9 a database that an outside program writes %s", async (_, suspensions) => {
+  const { leader, successor } = await leaderOf({ "data/a": "old" });
+  const database = new Database(leader.at("data/db"));
+  onTestFinished(() => void database.close());
+  afterReading((name) => {
+    if (name === "db" && leader.suspensions < suspensions)
+      database.exec("INSERT INTO t VALUES (1)");
+  });
+  database.exec("CREATE TABLE t (v)");
+  leader.write("data/a", "new");
+  const outcome = await leader.commit().catch(({ message }) => message);
+  if (suspensions === 10) expect([outcome, await successor()]).toEqual([undefined, leader.tree()]);
+  else {
+    expect(outcome).toMatch(/data\/db.* cannot be replicated \(a program outside/);
+    expect([leader.failures.length, await successor()]).toEqual([1, { "data/a": "old" }]);
+  }
+});
 
 it("FS-4 an entry that a full disk has left in doubt does not follow a later barrier", async () => {
   limit({ retryMs: 1 });

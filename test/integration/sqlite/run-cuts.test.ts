@@ -177,18 +177,19 @@ describe.each(MODES)("%s", requires("linux"), (mode) => {
   it.for([
     ["is past the limit", "truncate -s 5G files/defect", "files/defect"],
     ["has a name that is not UTF-8", `touch "$(printf 'files/defect\\351')"`, "files/defect"],
-  ])("no commit follows a file that %s, and the next instance can delete it", async (row) => {
+  ])("no commit follows a file that %s, and the next instance has the last cut", async (row) => {
     const [, command, name] = row;
     const members = await startAll(await Scripted.create(mode));
     const [leader] = members;
     await leader.evaluate(store({ kept: "kept" }));
     const { pid } = leader.instance;
-    const outcome = await leader.attempt(`sh(${JSON.stringify(command)}); commit("orphan")`);
+    const merge = JSON.stringify(`${command}; rm files/kept`);
+    const outcome = await leader.attempt(`sh(${merge}); commit("orphan")`);
     expect(outcome).toHaveProperty("error");
     await leader.current.prints(name);
     await until("it has restarted", async () => leader.instance.pid !== pid, POLLS);
     expect(leader.current.err).not.toContain("[application_unreplicated]");
-    await leader.evaluate(`sh("rm -f files/defect*"); commit("after")`);
+    await leader.evaluate(`commit("after")`);
     const successor = await failOver(members);
     expect(await successor.evaluate("rows()")).toEqual(["after"]);
     expect(successor.texts()).toEqual({ kept: "kept" });

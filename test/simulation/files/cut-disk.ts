@@ -1,4 +1,4 @@
-/** A disk with inodes and a queue of events, and the programs that change it. */
+/** A disk with a queue of events, and the programs that change it. */
 
 export const PLAIN = ["a", "b", "c", "e"];
 export const DATABASE = "d.db";
@@ -10,9 +10,8 @@ const LARGE = 4;
 export type Below = (bound: number) => number;
 
 export interface File {
-  /** Unlike its inode, never reused. */
+  /** It survives a rename. */
   readonly id: string;
-  readonly inode: number;
   readonly data: string;
   readonly size: number;
   /** It was changed without an event, and no scan has followed. */
@@ -34,11 +33,8 @@ export class Disk {
 
   constructor(readonly unique: () => string) {}
 
-  create(path: string, content: Omit<File, "id" | "inode">): void {
-    const taken = new Set([...this.files.values()].map(({ inode }) => inode));
-    let inode = 1;
-    while (taken.has(inode)) inode += 1;
-    this.files.set(path, { ...content, id: this.unique(), inode });
+  create(path: string, content: Omit<File, "id">): void {
+    this.files.set(path, { ...content, id: this.unique() });
   }
 
   /** Changes a file in place, or creates it. */

@@ -1,4 +1,4 @@
-/** The log of the cuts, and the checks. They know only the states that a disk has had, and the reports. */
+/** The log of the cuts, and the checks. They know only the states that a disk has had. */
 
 import { type File, type Files, FOREIGN, PATHS } from "./cut-disk.js";
 
@@ -11,11 +11,8 @@ export interface Logged {
 export interface Entry {
   readonly source: string;
   readonly changes: ReadonlyMap<string, { readonly base: number; readonly file: File | undefined }>;
-  /** For the checks: the disk's history, and the paths that a problem names. */
+  /** For the checks. */
   readonly history: readonly Files[];
-  readonly reported: ReadonlySet<string>;
-  /** Logged just before a crash or a full disk: until a cut has recorded them, no rename is recognized. */
-  readonly unrecorded: readonly string[];
 }
 
 export class Log {
@@ -43,24 +40,26 @@ export class Log {
     }
     this.entries.push({ ...entry, state });
     if (entry.changes.size === 0) return true;
-    const { history, reported, unrecorded } = entry;
-    const moments = this.#momentsOf(history, 0, reported);
+    const { history } = entry;
+    const moments = this.#momentsOf(history, 0);
     const keepsAll = (moment: number): boolean =>
-      [...history[moment].values()].every(
-        ({ id }) => !has(before, id) || has(state, id) || unrecorded.includes(id),
-      );
+      [...history[moment].values()].every(({ id }) => !has(before, id) || has(state, id));
     if (moments.length === 0) this.violations.add("no state of the disk");
     else if (!moments.some(keepsAll)) this.violations.add("renamed file lost");
     for (const [path, { file }] of entry.changes)
-      if (file && !history.some((files) => files.get(path)?.data === file.data))
+      if (
+        file &&
+        !FOREIGN.includes(path) &&
+        !history.some((files) => files.get(path)?.data === file.data)
+      )
         this.violations.add("torn file");
     this.#floors.set(history, moments[0] ?? 0);
     return true;
   }
 
   /** The application was told that everything up to this moment is replicated. */
-  acknowledge(history: readonly Files[], moment: number, reported: ReadonlySet<string>): void {
-    const [first] = this.#momentsOf(history, moment, reported);
+  acknowledge(history: readonly Files[], moment: number): void {
+    const [first] = this.#momentsOf(history, moment);
     if (first === undefined) this.violations.add("acknowledged change missing");
     else this.#floors.set(history, first);
   }
@@ -72,18 +71,18 @@ export class Log {
   }
 
   /** An instance starts on the log's files, or on a later state of the disk from which they came. */
-  checkStart(files: Files, history: readonly Files[], reported: ReadonlySet<string>): void {
+  checkStart(files: Files, history: readonly Files[], edits: ReadonlySet<string>): void {
     const equals = (dataAt: (path: string) => string | undefined): boolean =>
-      PATHS.every((path) => reported.has(path) || files.get(path)?.data === dataAt(path));
+      PATHS.every((path) => edits.has(path) || files.get(path)?.data === dataAt(path));
     const isLater = (this.entries.at(-1)?.history ?? history) === history;
     const continues = isLater && equals((path) => history.at(-1)?.get(path)?.data);
     if (!continues && !equals((path) => this.state.get(path)?.file?.data))
       this.violations.add("mixed start");
   }
 
-  #momentsOf(history: readonly Files[], from: number, reported: ReadonlySet<string>): number[] {
+  #momentsOf(history: readonly Files[], from: number): number[] {
     const { state } = this;
-    const paths = PATHS.filter((path) => !reported.has(path) && !FOREIGN.includes(path));
+    const paths = PATHS.filter((path) => !FOREIGN.includes(path));
     const matches = (path: string, at: number): boolean => {
       const file = history[at].get(path);
       return file?.data === state.get(path)?.file?.data || file?.isUnnoticed === true;

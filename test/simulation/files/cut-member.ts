@@ -1,6 +1,6 @@
 /** Performs the steps of the cores as the thread of the files does. Anything can happen at each `yield`. */
 
-import { type Cut, heldBy, newCut, stepCut, unitOf } from "../../../pkg/files/core/cut.js";
+import { type Cut, newCut, stepCut, unitOf } from "../../../pkg/files/core/cut.js";
 import { type Amount, type Growth, pastLimits } from "../../../pkg/files/core/growth.js";
 import { planPath, planStart } from "../../../pkg/files/core/plan.js";
 import type { FileRules } from "../../../pkg/files/core/rules.js";
@@ -9,7 +9,7 @@ import { type Below, DATABASE, Disk, type File, PATHS } from "./cut-disk.js";
 import type { Entry, Log, Logged } from "./cut-log.js";
 
 /** What the thread does around the cores. A planted bug leaves one out. */
-export type Duty = "stays pending" | "stamps" | "scan";
+export type Duty = "whole cut" | "stamps" | "scan";
 
 export interface Surroundings {
   readonly rules: FileRules;
@@ -43,7 +43,7 @@ const versionOf = ({ index, source, file }: Logged) => ({
 
 export class Member {
   readonly disk: Disk;
-  readonly record = new Map<string, Logged & { readonly inode: number | undefined }>();
+  readonly record = new Map<string, Logged>();
   readonly setAside = new Set<string>();
   unclean: { readonly source?: string } | undefined;
   isSameBoot = true;
@@ -51,13 +51,16 @@ export class Member {
   /** Undefined while it is stopped. */
   program: Iterator<void> | undefined;
   instance: Instance | undefined;
-  /** What a problem named when its last instance stopped cleanly. */
-  reported: ReadonlySet<string> = new Set();
   /** Written, and not recorded before a crash. If a restore drops that version, it counts as an edit. */
   readonly #unrecorded = new Set<string>();
 
   constructor(readonly world: Surroundings) {
     this.disk = new Disk(world.unique);
+  }
+
+  onStarted(source: string): void {
+    this.unclean = { source };
+    this.#unrecorded.clear();
   }
 
   endInstance(): void {
@@ -93,10 +96,9 @@ export class Member {
     if (plan !== "disk")
       yield* this.#reconcile("starting", plan !== "log" && isSameBoot && hasSameDirectories);
     const source = unique();
-    Object.assign(this, { unclean: { source }, isSameBoot: true, hasSameDirectories: true });
-    const edits = plan === "each path" ? [...this.reported, ...this.#unrecorded] : [];
+    Object.assign(this, { isSameBoot: true, hasSameDirectories: true });
+    const edits = plan === "each path" ? [...this.#unrecorded] : [];
     log.checkStart(disk.files, disk.history, new Set(edits));
-    this.#unrecorded.clear();
     if (plan !== "disk") disk.history = [];
     disk.updateAll({ isUnnoticed: false });
     disk.remember();
@@ -111,9 +113,9 @@ export class Member {
 
   /** As a scan finds it: the disk, the record and the log do not all agree. */
   isOutdated(path: string): boolean {
-    const [recorded, file] = [this.record.get(path), this.disk.files.get(path)];
+    const recorded = this.record.get(path);
     const isRecorded = recorded?.index === this.world.log.state.get(path)?.index;
-    return this.differs(path) || !isRecorded || recorded?.inode !== file?.inode;
+    return this.differs(path) || !isRecorded;
   }
 
   *#reconcile(phase: "idle" | "starting", isTrusted: boolean): Generator<void> {
@@ -133,8 +135,7 @@ export class Member {
       for (const step of planPath(view, rules)) {
         if (step === "publish" || step === "keep logged") break;
         if (step === "record" && logged === undefined) this.record.delete(path);
-        else if (step === "record" && logged)
-          this.record.set(path, { ...logged, inode: files.get(path)?.inode });
+        else if (step === "record" && logged) this.record.set(path, logged);
         else this.#replace(path, step, logged?.file);
         if (step === "write") this.#unrecorded.add(path);
         if (step === "record") this.#unrecorded.delete(path);
@@ -163,8 +164,8 @@ export class Member {
 export class Instance {
   readonly waiters = new Set<Waiter>();
   readonly pending = new Set<string>();
-  /** With the inode of what the log lacks. */
-  readonly faults = new Map<string, number | undefined>();
+  /** The paths that a problem names. */
+  readonly faults = new Set<string>();
   isStarted = false;
   isStopping = false;
   /** Of the current suspension, or 0. */
@@ -205,47 +206,42 @@ export class Instance {
       const purposes = new Set(served.map(({ purpose }) => purpose));
       const result = yield* this.#takeCut(purposes);
       count(`cut ${result}`);
+      if (result === "unloggable" && this.isStarted) this.#member.unclean = {};
       if (result === "unloggable") return;
       if (result === "refused") continue;
       for (const waiter of served) {
         this.waiters.delete(waiter);
-        if (result === "applied")
-          log.acknowledge(disk.history, waiter.moment, new Set(this.faults.keys()));
+        if (result === "applied") log.acknowledge(disk.history, waiter.moment);
       }
+      if (!this.isStarted) this.#member.onStarted(this.#source);
       this.isStarted = true;
       if (!purposes.has("stop")) continue;
       const isClean = result === "applied" && this.pending.size === 0;
       if (isClean) this.#member.unclean = undefined;
-      this.#member.reported = new Set(this.faults.keys());
       return;
     }
   }
 
   *#takeCut(purposes: ReadonlySet<string>) {
-    const { rules, limits } = this.#world;
+    const { limits, omitted } = this.#world;
     if (this.#isInDoubt && (yield* this.#send([])) === "full") return "full";
     const since = this.#member.disk.history.length - 1;
     const cut = newCut<FileReading>(this.pending, this.#restless);
     this.#member.disk.touched.clear();
     yield* this.#stabilize(cut);
     this.suspensions = 0;
-    const failed = [...cut.readings.values()].filter(({ kind }) => kind === "failed");
-    const isFresh = !purposes.has("start") && failed.some(({ path }) => !this.faults.has(path));
-    if (isFresh) this.#checkRefusal(since, limits);
-    if (isFresh) return "unloggable";
-    for (const { path, inode } of failed) this.faults.set(path, inode);
-    const unlogged = [...this.faults].flatMap(([path, inode]) =>
-      cut.readings.has(path) ? [] : inode,
-    );
-    const held = heldBy(cut, unlogged, rules);
-    if (held.some(({ isTorn }) => isTorn)) this.#world.log.violations.add("torn file");
-    this.#report(cut, held);
+    const held = [...cut.readings.values()].filter(({ kind }) => kind === "read");
+    if (held.length < cut.readings.size && omitted !== "whole cut") {
+      this.#checkRefusal(since, limits);
+      return "unloggable";
+    }
+    this.#report(held);
     const { state } = this.#world.log;
     const sent = held.filter(({ path, file }) => file?.data !== state.get(path)?.file?.data);
     const needsEntry = sent.length > 0 || purposes.has("start");
     const result = needsEntry ? yield* this.#send(sent) : "applied";
     yield;
-    if (result === "applied") this.#record(cut, held);
+    if (result === "applied") this.#record(cut);
     return result;
   }
 
@@ -255,7 +251,12 @@ export class Instance {
     const canFollow = (path: string): boolean => path === DATABASE && this.#hasCursor;
     for (;;) {
       yield;
-      const input = { changed: this.#take(cut), wasLong: below(4) === 0, canFollow };
+      const input = {
+        changed: this.#take(cut),
+        wasLong: below(4) === 0,
+        canFollow,
+        isDatabase: (path: string) => path === DATABASE,
+      };
       const step = stepCut(cut, input, rules);
       if (step.kind === "stable") return;
       if (step.kind !== "read") {
@@ -292,7 +293,6 @@ export class Instance {
       growths.set(path, {
         count: Number(now !== undefined) - Number(before !== undefined),
         bytes: (now?.size ?? 0) - (before?.size ?? 0),
-        isExcused: this.faults.has(path),
         isDatabase: () => path === DATABASE && before !== undefined,
       });
     }
@@ -318,10 +318,9 @@ export class Instance {
     const { files } = this.#member.disk;
     yield;
     const [file, logged] = [files.get(path), log.state.get(path)];
-    const known = logged?.file && this.#member.record.get(path)?.inode;
     const blank: FileReading = {
-      ...{ path, file, kind: "read", isTorn: false, isFollowed: false, inode: file?.inode },
-      ...{ releasedInode: known === file?.inode ? undefined : known, base: logged?.index ?? 0 },
+      ...{ path, file, kind: "read", isTorn: false, isFollowed: false },
+      base: logged?.index ?? 0,
     };
     const set = (changes: Partial<FileReading>) =>
       void cut.readings.set(path, { ...blank, ...changes });
@@ -339,13 +338,12 @@ export class Instance {
     set({ file: { ...file, data: `half of ${file.data}` }, isTorn: !isRacy });
   }
 
-  #report(cut: Cut<FileReading>, held: readonly FileReading[]): void {
-    for (const reading of cut.readings.values()) {
-      const { path, kind, inode } = reading;
-      const stays = kind === "read" && !held.includes(reading);
-      const isRestless = kind === "deferred" && this.#restless.has(unitOf(path));
-      if (stays || isRestless) this.faults.set(path, inode);
-      if (isRestless && !this.#member.disk.touched.has(unitOf(path)))
+  #report(readings: readonly FileReading[]): void {
+    for (const { path } of readings) {
+      this.faults.delete(path);
+      if (!this.#restless.has(unitOf(path))) continue;
+      this.faults.add(path);
+      if (!this.#member.disk.touched.has(unitOf(path)))
         this.#world.log.violations.add("unprotected without a cause");
     }
   }
@@ -357,10 +355,6 @@ export class Instance {
       source: this.#source,
       changes: new Map(sent.map((one) => [one.path, one])),
       history: this.#member.disk.history,
-      reported: new Set(this.faults.keys()),
-      unrecorded: [...log.state].flatMap(([path, { index, file }]) =>
-        file && this.#member.record.get(path)?.index !== index ? file.id : [],
-      ),
     };
     for (;;) {
       yield;
@@ -370,20 +364,13 @@ export class Instance {
     }
   }
 
-  #record(cut: Cut<FileReading>, held: readonly FileReading[]): void {
-    const { log, omitted } = this.#world;
+  #record(cut: Cut<FileReading>): void {
     this.#isInDoubt = false;
-    for (const [path, { kind }] of cut.readings)
-      if (kind === "failed" || (kind === "read" && omitted === "stays pending"))
-        this.pending.delete(path);
-    for (const { path, inode } of held) {
-      const logged = log.state.get(path);
+    for (const path of cut.readings.keys()) {
+      const logged = this.#world.log.state.get(path);
       this.pending.delete(path);
-      this.faults.delete(path);
-      if (logged) this.#member.record.set(path, { ...logged, inode });
+      if (logged) this.#member.record.set(path, logged);
     }
-    if (omitted === "stays pending")
-      for (const [path, { kind }] of cut.readings) if (kind === "read") this.faults.delete(path);
     for (const path of cut.unread) this.pending.add(path);
   }
 }

@@ -28,24 +28,14 @@ it.each<[string, string, Bug]>([
     { rules: { isOneMoment: ({ size }) => size <= 1 } },
   ],
   [
-    "a rename that overtakes its content",
-    "renamed file lost",
-    { rules: { keepsContent: () => false } },
-  ],
-  [
     "a file that stays excused after the outside program has ended",
     "unprotected without a cause",
     { rules: { isExcused: (isRestless) => isRestless } },
   ],
   [
-    "a cut that ends after three suspensions, whatever it lacks",
-    "acknowledged change missing",
-    { rules: { mustRepeat: () => false } },
-  ],
-  [
     "a cut that waits for an outside program",
     "endless suspension",
-    { rules: { mustRepeat: () => true, isExcused: () => false } },
+    { rules: { mayRepeat: () => true, isExcused: () => false } },
   ],
   [
     "a start on a disk that the log has overtaken",
@@ -79,9 +69,9 @@ it.each<[string, string, Bug]>([
     { omitted: "stamps" },
   ],
   [
-    "a name that stays and is forgotten",
+    "a cut that leaves out a file past a limit",
     "acknowledged change missing",
-    { omitted: "stays pending" },
+    { omitted: "whole cut" },
   ],
 ])("the model of cuts exposes %s", (_title, violation, bug) => {
   const seed = seeds(100).find((one) => runCuts(one, bug).includes(violation));
