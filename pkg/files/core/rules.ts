@@ -40,9 +40,12 @@ export const FILE_RULES = {
     return suspensions < max;
   },
 
-  /** FS-11: the disk is then a later state of the log's files, as after a crash of one machine. */
-  continuesOnDisk({ hasLastCut, isSameBoot, hasSameDirectories }: StartView): boolean {
-    return hasLastCut && isSameBoot && hasSameDirectories;
+  /**
+   * FS-11: the disk is then probably a later state of the log's files, as after a crash of one machine.
+   * A volume can lose its cache without a reboot, so a disk that adds nothing is not trusted.
+   */
+  continuesOnDisk({ isRedundant, hasLastCut, isSameBoot, hasSameDirectories }: StartView): boolean {
+    return !isRedundant && hasLastCut && isSameBoot && hasSameDirectories;
   },
 };
 

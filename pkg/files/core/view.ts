@@ -50,6 +50,8 @@ export interface StartView {
   readonly isUnclean: boolean;
   /** The log's last entry with files is that instance's, and the log has all that it has recorded. */
   readonly hasLastCut: boolean;
+  /** The node has ended since, and all that the instance's clients were told is in the log. */
+  readonly isRedundant: boolean;
   readonly isSameBoot: boolean;
   /** The list, its directories and their mounts are those of that instance, and none was emptied. */
   readonly hasSameDirectories: boolean;

@@ -1,17 +1,31 @@
 import { readFileSync } from "node:fs";
+import { isInside } from "../path-rules.js";
 
 /** What is mounted on each mount point. Empty without `/proc`. */
 export function readMounts(): Map<string, string> {
+  return new Map(mountTable().map(({ point, source }) => [point, source]));
+}
+
+/** Identifies the mount that has a path. The kernel can give a new mount the id of a former one. */
+export function mountIdOf(file: string): string | undefined {
+  const above = mountTable().filter(({ point }) => isInside(file, point));
+  const mount = above.sort((a, b) => a.point.length - b.point.length).at(-1);
+  return mount && `${mount.id} ${mount.source}`;
+}
+
+function mountTable(): { readonly id: string; readonly point: string; readonly source: string }[] {
   let text = "";
   try {
     text = readFileSync("/proc/self/mountinfo", "utf8");
   } catch {
     // Only the listed directories themselves are then identified.
   }
-  const mounts = text.split("\n").map((line): [string, string] => {
-    const [, , device, root, point = ""] = line.split(" ");
-    const decode = (code: string): string => String.fromCharCode(Number.parseInt(code.slice(1), 8));
-    return [point.replace(/\\\d{3}/g, decode), `${device} ${root}`];
-  });
-  return new Map(mounts);
+  const decode = (code: string): string => String.fromCharCode(Number.parseInt(code.slice(1), 8));
+  return text
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => {
+      const [id = "", , device, root, point = ""] = line.split(" ");
+      return { id, point: point.replace(/\\\d{3}/g, decode), source: `${device} ${root}` };
+    });
 }

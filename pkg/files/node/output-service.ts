@@ -48,7 +48,9 @@ export class OutputService {
    * @returns why the instance must not serve
    */
   judgeServer(program: string | undefined): string | undefined {
+    const wasHeld = this.#unheldProgram === undefined;
     this.#unheldProgram = this.hasListener ? undefined : program;
+    if (wasHeld && this.#unheldProgram !== undefined) this.#deps.calls.tell("noteUnheldServer", []);
     if (this.#deps.replicator.mode() === "standalone") return undefined;
     return this.problems()[0]?.message.concat("; ", PROBLEM_KINDS.files_unheld.remedy);
   }

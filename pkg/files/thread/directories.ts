@@ -5,7 +5,7 @@ import path from "node:path";
 import { ReplicationError } from "../../replication/errors.js";
 import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.js";
 import { unitOf } from "../core/cut.js";
-import { readMounts } from "../disk/mounts.js";
+import { mountIdOf, readMounts } from "../disk/mounts.js";
 import { statOf } from "../disk/read-disk.js";
 import { isInside, type ListedPaths } from "../listed-paths.js";
 import type { FileRecord } from "./record.js";
@@ -65,6 +65,12 @@ export class Directories {
   /** Beside the identity of each root, what an instance must share with the last to continue on the disk. */
   get layout(): string {
     return JSON.stringify([this.roots.map(({ name }) => name).sort(), [...this.mounts].sort()]);
+  }
+
+  /** Another mount of the same volume lacks what the former one had not written. */
+  get mountIds(): string {
+    const points = [...this.roots.map(({ absolute }) => absolute), ...this.mounts.keys()];
+    return points.sort().map(mountIdOf).join();
   }
 
   refuseShared(): void {

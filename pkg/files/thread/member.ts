@@ -44,6 +44,10 @@ const UNCLEAN = "instance";
 interface LastInstance {
   readonly source?: string;
   readonly layout?: string;
+  /** 0.10.0 has not recorded them. */
+  readonly mountIds?: string;
+  /** It has released held output, and no server of it was found to be unheld. */
+  readonly isHeld?: boolean;
 }
 
 type State = { readonly stay: Stay; readonly following: Following; abort(): void } & (
@@ -63,6 +67,10 @@ export class FileMember {
   /** The end of the operations that use the disk, which run one at a time. */
   #tail: Promise<unknown> = Promise.resolve();
   readonly #publications = new Set<ReplicaAccess>();
+  /** The source of the last instance that this process has started. */
+  #ownSource: string | undefined;
+  /** That instance's output is known to be held, or known not to be. */
+  #isHeldKnown = false;
   #isPassScheduled = false;
   #scanMs = 0;
   #ticks = 0;
@@ -74,6 +82,7 @@ export class FileMember {
     // 0.9.0 keeps copies of databases there.
     rmSync(path.join(directory, "copies"), { recursive: true, force: true });
     mkdirSync(directory, { recursive: true, mode: 0o700 });
+    const aliveMs = statOf(path.join(directory, "record.db-wal"))?.mtimeMs ?? 0;
     const record = new FileRecord(path.join(directory, "record.db"));
     this.#deps = {
       host,
@@ -83,7 +92,7 @@ export class FileMember {
       reserveBytes: setup.reserveBytes,
       directories: new Directories(paths, record),
       replica: new ReplicaAccess(setup.replica, host),
-      powerLoss: new PowerLoss(record),
+      powerLoss: new PowerLoss(record, aliveMs),
       setAside: new SetAside(setAsideFilesDirectory(setup)),
       faults: new Map(),
       progress: { transfer: null, longestSuspensionMs: 0 },
@@ -159,7 +168,10 @@ export class FileMember {
       if (!isDiskRefusal(error)) throw Object(error).cause ?? error;
     }
     hasStarted = true;
-    this.#setUnclean({ source: stay.source, layout: this.#deps.directories.layout });
+    const { layout, mountIds } = this.#deps.directories;
+    this.#setUnclean({ source: stay.source, layout, mountIds });
+    this.#ownSource = stay.source;
+    this.#isHeldKnown = false;
   }
 
   /** Keeps the disk current while another member leads. */
@@ -181,7 +193,19 @@ export class FileMember {
 
   barrier(purpose: "commit" | "response"): Promise<void> {
     const publishing = this.#publishing;
+    if (publishing && purpose === "response" && !this.#isHeldKnown) this.setHeld(true);
     return publishing?.barrier(purpose) ?? Promise.reject(notLogged("this member no longer leads"));
+  }
+
+  /** FS-11: records whether the instance's clients can be told anything that the log lacks. */
+  setHeld(isHeld: boolean): void {
+    const last = this.#lastInstance();
+    try {
+      if (last?.source !== undefined) this.#setUnclean({ ...last, isHeld });
+      this.#isHeldKnown = true;
+    } catch {
+      // A full disk must not fail a response. The next one repeats the attempt.
+    }
   }
 
   async stage(file: string): Promise<void> {
@@ -351,13 +375,18 @@ export class FileMember {
     const { replacements } = this.#changes;
     const last = this.#lastInstance();
     const { index } = replica.files.totals();
+    const { mountIds } = directories;
     const isKept = (root: Root): boolean => root.isTrusted && !this.#wasEmptied(root);
     const plan = planStart({
       isUnclean: last !== undefined,
       hasLastCut:
         replica.files.lastIndexOf(last?.source ?? "") === index && record.lastIndex() <= index,
+      isRedundant: last?.isHeld === true && last.source !== this.#ownSource,
       isSameBoot: powerLoss.isSameBoot,
-      hasSameDirectories: last?.layout === directories.layout && directories.roots.every(isKept),
+      hasSameDirectories:
+        last?.layout === directories.layout &&
+        (last.mountIds ?? mountIds) === mountIds &&
+        directories.roots.every(isKept),
     });
     if (plan === "log") this.#setUnclean({});
     if (plan === "log") for (const root of directories.roots) root.isTrusted = false;
@@ -422,7 +451,7 @@ export class FileMember {
   }
 
   #setUnclean(last: LastInstance | undefined): void {
-    this.#deps.record.setState(UNCLEAN, JSON.stringify(last ?? null));
+    this.#deps.record.setStateDurably(UNCLEAN, JSON.stringify(last ?? null));
   }
 
   #onTick(): void {

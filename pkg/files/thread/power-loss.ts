@@ -7,7 +7,7 @@ import type { FileRecord } from "./record.js";
 const WRITEBACK_MS = 120_000;
 const STATE = "boot";
 
-/** FS-3: after a restart of the machine, a file may differ because its content never reached the disk. */
+/** FS-3: after a restart of the machine, or the loss of a volume, a file may differ because its content never reached the disk. */
 export class PowerLoss {
   readonly #record: FileRecord;
   readonly #bootId = bootId();
@@ -19,10 +19,14 @@ export class PowerLoss {
   /** The boot in which the files were last compared with the log. */
   readonly #comparedIn: string;
 
-  constructor(record: FileRecord) {
+  /** @param aliveMs - a time at which the last node was still running */
+  constructor(record: FileRecord, aliveMs: number) {
     this.#record = record;
     const last: { id?: string; stoppedMs?: number } = JSON.parse(record.state(STATE) ?? "{}");
     this.#comparedIn = last.id ?? this.#bootId;
+    // The volume may have been lost with the node, and mounted again.
+    if (last.id !== undefined && last.stoppedMs === undefined)
+      this.#doubtedSinceMs = aliveMs - WRITEBACK_MS;
     if (this.#comparedIn === this.#bootId) return;
     // The time of this boot proves nothing: the volume may come from another machine.
     this.#trustedSinceMs = last.stoppedMs ?? Number.POSITIVE_INFINITY;

@@ -124,6 +124,17 @@ export class FileRecord {
     if (this.state(name) !== value) this.#statements.setState.run(name, value);
   }
 
+  /** It also survives the loss of the volume's cache. */
+  setStateDurably(name: string, value: string): void {
+    if (this.state(name) === value) return;
+    this.#connection.exec("PRAGMA synchronous = FULL");
+    try {
+      this.#statements.setState.run(name, value);
+    } finally {
+      this.#connection.exec("PRAGMA synchronous = NORMAL");
+    }
+  }
+
   close(): void {
     this.#connection.close();
   }

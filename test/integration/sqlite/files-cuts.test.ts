@@ -465,6 +465,50 @@ describe("a start after an unclean end", () => {
     expect(members.leader.setAside()).toEqual(["data/a: changed", "data/d: b"]);
   });
 
+  it("FS-11 takes the log if the instance has responded, whatever the volume has lost", async () => {
+    limit({ racyMs: -1_000 });
+    const { leader, follower } = await pair(LOGGED);
+    await leader.member.barrier("response");
+    leader.kill();
+    fs.rmSync(leader.at("data/a"));
+    fs.truncateSync(leader.at("data/b"));
+    expect([(await leader.lead()).tree(), (await follower.follow()).tree()]).toEqual([
+      LOGGED,
+      LOGGED,
+    ]);
+  });
+
+  it.each([
+    ["its node has outlived it", () => {}],
+    ["one of its servers was unheld", (leader) => [leader.member.setHeld(false), leader.kill()]],
+  ])("FS-11 continues on the disk of an instance that has responded, if %s", async (_, end) => {
+    const { leader } = await pair(LOGGED);
+    await leader.member.barrier("response");
+    end(leader);
+    leader.write("data/a", "changed");
+    expect((await leader.lead()).tree()).toEqual({ ...LOGGED, "data/a": "changed" });
+  });
+
+  it(
+    "FS-11 takes the log on another mount of the same volume",
+    requires("namespaces"),
+    async () => {
+      const leader = new Disk(
+        new FileLog(),
+        { "volume/a": "a", "volume/b": "b" },
+        { listed: ["uploads"] },
+      );
+      fs.mkdirSync(leader.at("uploads"));
+      const mount = () =>
+        onTestFinished(mountAt(leader.at("uploads"), "--bind", leader.at("volume")));
+      mount();
+      (await leader.lead()).kill();
+      fs.rmSync(leader.at("volume/a"));
+      mount();
+      expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/a": "a", "uploads/b": "b" });
+    },
+  );
+
   it("FS-11 restores a directory that was emptied", async () => {
     const { leader } = await pair({ "uploads/a": "a" }, { listed: ["uploads"] });
     leader.kill();

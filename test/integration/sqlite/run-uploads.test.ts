@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { rmSync, truncateSync } from "node:fs";
 import { expect, it } from "vitest";
 import {
   expectNoWaitForUploads,
@@ -14,7 +14,7 @@ it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }
   expectNoWaitForUploads({ stream: 32, rename: 32, copyFile: 32, writeFile: 32 }, (ms) => ms / 2),
 );
 
-it("FS-4 a response follows all that was written to a large file that stays open", async () => {
+it("FS-4 FS-11 a response follows all that was written to a large file that stays open", async () => {
   const application = `const fs = require("fs"), { randomBytes, hash } = require("crypto");
     fs.mkdirSync("data", { recursive: true });
     const hashes = () => fs.readdirSync("data").filter((name) => name[0] !== ".").sort()
@@ -38,7 +38,9 @@ it("FS-4 a response follows all that was written to a large file that stays open
   await server.serves();
   const told = await (await server.request("/store")).text();
   await server.current.signal("SIGKILL");
-  rmSync(server.at("data"), { recursive: true });
+  // The node's volume loses some of what was not synced, and is mounted again without a reboot.
+  for (const name of ["a", "w+", "appended"]) rmSync(server.at(`data/${name}`));
+  truncateSync(server.at("data/stream"));
   server.run(["node", "app.cjs"]);
   await server.serves();
   expect(told.split(",")).toHaveLength(4);

@@ -17,6 +17,7 @@ export interface Surroundings {
   readonly below: Below;
   readonly log: Log;
   readonly limits: Amount;
+  readonly holdsOutput: boolean;
   readonly unique: () => string;
   /** @returns `unknown` also if the entry takes effect later */
   send(entry: Entry): "applied" | "refused" | "full" | "unknown";
@@ -46,6 +47,8 @@ export class Member {
   readonly record = new Map<string, Logged>();
   readonly setAside = new Set<string>();
   unclean: { readonly source?: string } | undefined;
+  /** The node has ended since its last instance began. */
+  hasCrashed = false;
   isSameBoot = true;
   hasSameDirectories = true;
   /** Undefined while it is stopped. */
@@ -60,6 +63,7 @@ export class Member {
 
   onStarted(source: string): void {
     this.unclean = { source };
+    this.hasCrashed = false;
     this.#unrecorded.clear();
   }
 
@@ -88,7 +92,13 @@ export class Member {
     const isUnclean = unclean !== undefined;
     const isSame = hasSameDirectories && unclean?.source !== undefined;
     const plan = planStart(
-      { isUnclean, hasLastCut, isSameBoot, hasSameDirectories: isSame },
+      {
+        isUnclean,
+        isRedundant: this.hasCrashed && this.world.holdsOutput,
+        hasLastCut,
+        isSameBoot,
+        hasSameDirectories: isSame,
+      },
       rules,
     );
     count(`start with ${plan}`);

@@ -23,6 +23,7 @@ class World implements Surroundings {
   readonly rules: FileRules;
   readonly omitted: Duty | undefined;
   readonly members: readonly Member[];
+  readonly holdsOutput: boolean;
   limits: Amount;
   leader: Member;
   condition: "working" | "full" | "no quorum" = "working";
@@ -48,6 +49,7 @@ class World implements Surroundings {
     this.rules = { ...FILE_RULES, ...bug.rules };
     this.omitted = bug.omitted;
     this.limits = { count: this.pick([5, 99, 99, 99]), bytes: this.pick([12, 99, 99]) };
+    this.holdsOutput = below(2) === 0;
     this.pace = this.pick([1, 2, 5, 15]);
     this.members = [new Member(this), new Member(this), new Member(this)];
     this.leader = this.members[0];
@@ -174,6 +176,14 @@ const EVENTS: readonly ((world: World, member: Member) => void)[] = [
     world.failOver(member);
     world.log.dropEnd(1 + world.below(3));
     for (const one of world.members) if (one.program) world.restart(one);
+  },
+  // A volume loses its cache with the node, and is mounted again. Only held output promises anything then.
+  (world) => {
+    const { leader } = world;
+    const wasServing = leader.instance?.isStarted;
+    world.stop(leader);
+    leader.hasCrashed = true;
+    if (wasServing && world.holdsOutput) leader.disk.write(world.pick(PATHS));
   },
   // A power failure, or a new container.
   (world, member) => {

@@ -48,6 +48,15 @@ it.each<[string, string, Bug]>([
     { rules: { continuesOnDisk: (view) => view.hasLastCut && view.hasSameDirectories } },
   ],
   [
+    "a start on a volume that was mounted again",
+    "mixed start",
+    {
+      rules: {
+        continuesOnDisk: (view) => view.hasLastCut && view.isSameBoot && view.hasSameDirectories,
+      },
+    },
+  ],
+  [
     "a start on another directory",
     "mixed start",
     { rules: { continuesOnDisk: (view) => view.hasLastCut && view.isSameBoot } },
