@@ -1,12 +1,15 @@
 /** Reads the committed frames of a SQLite WAL file as SQLite's recovery does, without a lock. */
 
 import { closeSync, fstatSync } from "node:fs";
-import { ChangedMeanwhile, openToRead, readAt, statOf } from "./read-disk.js";
+import { endianness } from "node:os";
+import { ChangedMeanwhile, headOf, openToRead, readAt, statOf } from "./read-disk.js";
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 /** The lowest bit gives the byte order of the checksums. */
 const MAGIC = 0x377f0682;
+/** The index begins with two copies of its header. */
+const INDEX_HEADER_BYTES = 48;
 /** Most reads find a few frames, before a long tail from the previous generation. */
 const FRAMES_PER_READ = { first: 8, max: 256 };
 
@@ -29,9 +32,17 @@ export interface WalCursor {
   readonly generation: Generation;
   readonly from: Position;
   readonly to: Position;
+  /** SQLite's count of commits at `to`, which continues across restarts. Undefined without an index. */
+  readonly commitCount: number | undefined;
 }
 
-interface Commit extends WalCursor {
+/** From the header of the index: the end of the last published commit, and the count at it. */
+interface Published {
+  readonly offset: number;
+  readonly commitCount: number;
+}
+
+interface Commit extends Omit<WalCursor, "commitCount"> {
   /** Of the database after it, in bytes. */
   readonly size: number;
   /** By their offset in the database: their bytes, or beyond a budget their offset in the WAL file. */
@@ -45,10 +56,12 @@ export interface WalPages<Page> {
 }
 
 export class WalFile {
+  readonly #database: string;
   readonly #descriptor: number;
   readonly #generation: Generation;
 
-  private constructor(descriptor: number, generation: Generation) {
+  private constructor(database: string, descriptor: number, generation: Generation) {
+    this.#database = database;
     this.#descriptor = descriptor;
     this.#generation = generation;
   }
@@ -59,7 +72,7 @@ export class WalFile {
     if (!stats?.isFile() || stats.size < HEADER_BYTES) return undefined;
     const descriptor = openToRead(`${database}-wal`);
     const generation = generationOf(descriptor);
-    if (generation !== undefined) return new WalFile(descriptor, generation);
+    if (generation !== undefined) return new WalFile(database, descriptor, generation);
     closeSync(descriptor);
     return undefined;
   }
@@ -86,12 +99,20 @@ export class WalFile {
   index(databaseSize: number): WalPages<number> {
     const generation = this.#generation;
     const pages = new Map<number, number>();
+    const published = this.#readPublished();
+    const ends = [generation.start.offset];
     let last = { generation, from: generation.start, to: generation.start, size: databaseSize };
     for (const commit of this.#commits(generation, generation.start, { bytes: 0 })) {
       for (const [offset, page] of commit.pages) pages.set(offset, page as number);
       last = commit;
+      ends.push(commit.to.offset);
     }
-    return { cursor: { generation, from: last.from, to: last.to }, size: last.size, pages };
+    const commitCount = countAtEnd(published, ends);
+    return {
+      cursor: { generation, from: last.from, to: last.to, commitCount },
+      size: last.size,
+      pages,
+    };
   }
 
   /** @throws ChangedMeanwhile */
@@ -119,14 +140,23 @@ export class WalFile {
     const hasCommit = to.offset > from.offset;
     if (hasCommit && (first?.to.offset !== to.offset || `${first.to.sums}` !== `${to.sums}`))
       return undefined;
-    let last: WalCursor = commits.at(-1) ?? known.cursor;
+    let last: Omit<WalCursor, "commitCount"> = commits.at(-1) ?? known.cursor;
+    const before = known.cursor.commitCount;
+    let commitCount =
+      before === undefined ? undefined : before + commits.length - Number(hasCommit);
     if (!isSameGeneration(now, generation)) {
       const isCheckpointed = [...(commits.at(-1)?.pages ?? [])].every(
         ([offset, page]) =>
           typeof page !== "number" && page.equals(readDatabase(offset, page.length)),
       );
       if (!hasCommit || !isCheckpointed || !this.#hasTail(known.cursor, fileSize)) return undefined;
+      const published = this.#readPublished();
       const newer = [...this.#commits(now, now.start, budget)];
+      const actual = countAtEnd(published, [now.start.offset, ...newer.map(({ to }) => to.offset)]);
+      const isCounted = commitCount !== undefined && commitCount + newer.length === actual;
+      // `journal_size_limit` may have cut the file exactly behind a frame, and before further commits.
+      if (!isCounted && this.#endsWith(generation, fileSize)) return undefined;
+      commitCount = actual;
       last = newer.at(-1) ?? { generation: now, from: now.start, to: now.start };
       for (const one of newer) commits.push(one);
     }
@@ -139,7 +169,7 @@ export class WalFile {
         if (offset < size) pages.set(offset, page);
       }
     }
-    const cursor = { generation: last.generation, from: last.from, to: last.to };
+    const cursor = { generation: last.generation, from: last.from, to: last.to, commitCount };
     return this.hasRestarted ? undefined : { cursor, size, pages };
   }
 
@@ -153,6 +183,25 @@ export class WalFile {
       fstatSync(this.#descriptor).size >= sizeBefore &&
       (sizeBefore - HEADER_BYTES) % (FRAME_HEADER_BYTES + generation.pageSize) === 0
     );
+  }
+
+  /** Whether the last frame of the file may be of that generation. */
+  #endsWith({ salt, pageSize }: Generation, fileSize: number): boolean {
+    const offset = fileSize - pageSize - FRAME_HEADER_BYTES;
+    const frame = readAt(this.#descriptor, offset, FRAME_HEADER_BYTES);
+    return frame.length < FRAME_HEADER_BYTES || frame.readBigUInt64BE(8) === salt;
+  }
+
+  /** Call before the frames are read, so that they include that commit. */
+  #readPublished(): Published | undefined {
+    const { salt, pageSize } = this.#generation;
+    const both = headOf(`${this.#database}-shm`, 2 * INDEX_HEADER_BYTES);
+    const header = both.subarray(INDEX_HEADER_BYTES);
+    if (header.length < INDEX_HEADER_BYTES || both.indexOf(header) !== 0) return undefined;
+    if (header.readBigUInt64BE(32) !== salt) return undefined;
+    const integerAt = (at: number): number => header[`readUInt32${endianness()}`](at);
+    const offset = HEADER_BYTES + integerAt(16) * (FRAME_HEADER_BYTES + pageSize);
+    return { offset, commitCount: integerAt(8) };
   }
 
   *#commits(generation: Generation, start: Position, budget: { bytes: number }): Iterable<Commit> {
@@ -191,6 +240,12 @@ export class WalFile {
       }
     }
   }
+}
+
+/** @param ends - the start of a generation, and the end of each of its commits */
+function countAtEnd(published: Published | undefined, ends: readonly number[]): number | undefined {
+  const at = published ? ends.indexOf(published.offset) : -1;
+  return published && at >= 0 ? published.commitCount + ends.length - 1 - at : undefined;
 }
 
 function generationOf(descriptor: number): Generation | undefined {

@@ -168,12 +168,18 @@ export class Publishing {
     const recorded = record.get(at);
     const { content } = recorded ?? {};
     if (changes.pending.has(at.file) && !trails.get(at.file)?.appender) return;
-    if (trails.get(at.file)?.cursor || !isRegular(content)) return changes.report(at.file);
     const readMs = systemClock.wallMs();
+    // The comparison of a busy database would fail, and make the next cut read it whole.
+    const isBusy = (): boolean =>
+      readMs - stampOf(at.file, statOf(at.file)).changedMs < FILE_LIMITS.racyMs;
+    const isFollowed = trails.get(at.file)?.cursor !== undefined;
+    if (!isRegular(content) || (isFollowed && isBusy())) return changes.report(at.file);
     const stamp = await FileImage.use(at.file, async (image) => {
       const before = stampOf(at.file, image.stats);
-      if (!(await image.beginsWith(content, this.#pause))) trails.delete(at.file);
-      else if (image.size === content.size && hasAttributes(image, content)) return before;
+      const hasSize = image.size === content.size;
+      if ((hasSize || !isFollowed) && (await image.beginsWith(content, this.#pause)))
+        return hasSize && hasAttributes(image, content) ? before : undefined;
+      if (!isFollowed || !isBusy()) trails.delete(at.file);
       return undefined;
     }).catch(() => undefined);
     const isSame = stamp && stamp.text === stampOf(at.file, statOf(at.file)).text;

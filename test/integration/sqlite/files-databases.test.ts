@@ -3,7 +3,8 @@ import { once } from "node:events";
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import Libsql from "libsql";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { FileImage } from "../../../pkg/files/disk/file-image.js";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { Writers } from "../../../pkg/files/thread/writers.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
@@ -143,6 +144,51 @@ describe("a database in WAL mode", () => {
     expect(await query(follower, "SELECT sum(n) FROM t")).toEqual([1]);
   });
 
+  /** Leaves a cut at the end of a WAL file of exactly 20 frames. */
+  async function atFrame20(settings: string) {
+    const { leader, follower } = await pair();
+    const tables = "CREATE TABLE a AS SELECT 0 AS n; CREATE TABLE b AS SELECT 0 AS n";
+    const db = connect(leader, `${settings}; PRAGMA journal_mode = WAL; ${tables}`);
+    db.pragma("wal_checkpoint(TRUNCATE)");
+    for (let n = 0; n < 20; n += 1) db.exec("UPDATE b SET n = n + 1");
+    await leader.commit();
+    return { leader, follower, db };
+  }
+
+  it.each(["NORMAL", "EXCLUSIVE"])(
+    "FS-9 has a commit that journal_size_limit has cut off behind a whole frame, with %s locking",
+    async (mode) => {
+      const settings = `PRAGMA locking_mode = ${mode}; PRAGMA journal_size_limit = ${32 + 20 * 4_120}`;
+      const { leader, follower, db } = await atFrame20(settings);
+      db.exec("UPDATE a SET n = 1; PRAGMA wal_checkpoint(RESTART); UPDATE b SET n = 100");
+      await leader.commit();
+      expect(await query(follower, "SELECT a.n, b.n FROM a, b")).toEqual([1, 100]);
+    },
+  );
+
+  it("FS-9 is not read whole after a restart of a WAL file that was full to its end", async () => {
+    const { leader, follower, db } = await atFrame20("");
+    const read = vi.spyOn(FileImage.prototype, "read");
+    onTestFinished(() => read.mockRestore());
+    db.exec("UPDATE a SET n = 1; PRAGMA wal_checkpoint(RESTART); UPDATE b SET n = 100");
+    follower.stop();
+    await leader.commit();
+    expect(read).not.toHaveBeenCalled();
+    expect(await query(await follower.follow(), "SELECT a.n, b.n FROM a, b")).toEqual([1, 100]);
+  });
+
+  it("FS-9 is compared with the log by the scan, which finds what its WAL file lacks", async () => {
+    const { leader, follower, db } = await atFrame20("");
+    db.exec("INSERT INTO a VALUES ('first'); PRAGMA wal_checkpoint(RESTART); UPDATE b SET n = 0");
+    await leader.commit();
+    const bytes = fs.readFileSync(leader.at(NAME), "latin1").replace("first", "later");
+    fs.writeFileSync(leader.at(NAME), bytes, { encoding: "latin1", flag: "r+" });
+    await leader.commit();
+    limit({ racyMs: -1_000 });
+    await leader.drain();
+    expect(await query(follower, "SELECT max(n) FROM a")).toEqual(["later"]);
+  });
+
   it.for(Array.from({ length: runsOf(80) }, (_, seed) => seed))(
     "FS-9 has what SQLite has, whatever several connections do to the WAL file: seed %i",
     async (seed) => {
@@ -172,7 +218,10 @@ describe("a database in WAL mode", () => {
         (db) => db.exec(`${checkpoint()}; ${update()}`),
         (db) => db.exec("INSERT INTO t VALUES (NULL, 1, zeroblob(9000))"),
         (db) => db.exec("DELETE FROM t WHERE id > 999; VACUUM"),
-        (db) => db.exec(`PRAGMA journal_size_limit = ${pick([-1, 0, 30_000])}`),
+        (db) =>
+          db.exec(
+            `PRAGMA journal_size_limit = ${pick([-1, 0, 30_000, 32 + pick([1, 2, 3]) * (24 + size)])}`,
+          ),
         spill("BEGIN", "ROLLBACK"),
         spill("PRAGMA wal_checkpoint(RESTART); BEGIN", "ROLLBACK"),
         spill("BEGIN", "UPDATE t SET n = n + 1; COMMIT"),
