@@ -76,8 +76,8 @@ export class Changes {
   }
 
   clear(): void {
-    for (const one of [this.pending, this.#reported, this.#moved, this.#unwatched]) one.clear();
     this.watcher.forgetAll();
+    for (const one of [this.pending, this.#reported, this.#moved, this.#unwatched]) one.clear();
   }
 
   /** Finds what gives no event. @throws LostDirectory */

@@ -75,6 +75,8 @@ export class Watcher {
     this.#watches.delete(target);
     this.#watches.get(path.dirname(target))?.children.delete(target);
     for (const child of known.children) this.forget(child);
+    // The kernel queues `IN_IGNORED` for it, which reaches no callback.
+    this.#countEvent();
   }
 
   forgetAll(): void {

@@ -1,9 +1,11 @@
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
+import { setImmediate } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { FILE_LIMITS } from "../../../pkg/files/limits.js";
 import { PowerLoss } from "../../../pkg/files/thread/power-loss.js";
+import { Watcher } from "../../../pkg/files/thread/watcher.js";
 import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
 import { seededRandom } from "../../../pkg/simulation/index.js";
@@ -11,6 +13,7 @@ import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
 import { requires } from "../../harness/prerequisites.js";
 import { override } from "../../simulation/accidents/override.js";
 import { runsOf } from "../../support/lane-sampling.js";
+import { scratchDirectory } from "../../support/sqlite/cluster.js";
 import { Disk, FileLog, pair, reboot } from "../../support/sqlite/file-members.js";
 
 const limit = (limits) => onTestFinished(override(FILE_LIMITS, limits));
@@ -60,6 +63,32 @@ describe("before a commit", () => {
       leader.write("data/last", "its event is dropped");
       await leader.commit();
       expect(await leader.logged()).toEqual(["data/a", "data/b", "data/last"]);
+    },
+  );
+
+  it(
+    "FS-4 so is a change whose event closed watches have displaced",
+    requires("linux"),
+    async () => {
+      const root = scratchDirectory();
+      let isReported = false;
+      const watcher = new Watcher({
+        barrierFile: `${scratchDirectory()}/barrier`,
+        onChange: () => (isReported = true),
+        onLost: () => (isReported = true),
+      });
+      onTestFinished(() => watcher.close());
+      const events = Number(fs.readFileSync("/proc/sys/fs/inotify/max_queued_events", "latin1"));
+      const below = Array.from({ length: events }, (_, at) => `${root}/tree/${at}`);
+      const directories = [`${root}/tree`, ...below];
+      for (const one of directories) fs.mkdirSync(one);
+      for (const one of [root, ...directories]) watcher.watch(one, fs.statSync(one));
+      watcher.forget(`${root}/tree`);
+      fs.writeFileSync(`${root}/file`, "");
+      // The queue has been read by then, so the barrier's own event arrives.
+      for (const _ of [1, 2]) await setImmediate();
+      await watcher.passBarrier();
+      expect(isReported).toBe(true);
     },
   );
 
