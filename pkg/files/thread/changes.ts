@@ -14,7 +14,11 @@ import { LostDirectory, type Place, statPlace } from "./directories.js";
 import { HAS_ORDERED_EVENTS, Watcher } from "./watcher.js";
 
 const ENTRIES_PER_PAUSE = 200;
-const WATCH_LIMIT = "the system's limit of watches is reached: raise fs.inotify.max_user_watches";
+const WATCH_LIMITS: Readonly<Record<string, string>> = {
+  ENOSPC: "the system's limit of watches is reached: raise fs.inotify.max_user_watches",
+  EMFILE:
+    "the user has no inotify instance left, or the node no file descriptor: raise fs.inotify.max_user_instances, or the limit of open files",
+};
 
 type ChangesDeps = Pick<MemberDeps, "directories" | "replica" | "record" | "powerLoss" | "faults">;
 
@@ -220,7 +224,7 @@ export class Changes {
       for (const name of names) removeIfAbandoned(file, name);
       return names.map((name) => joined(file, name));
     }
-    this.#setWatched(at, true);
+    this.#setUnwatched(at, undefined);
     // The events of a mounted file reach no directory.
     if (stats !== undefined && this.#deps.directories.mounts.has(file))
       this.#watch(at, file, stats);
@@ -235,21 +239,23 @@ export class Changes {
   #watch(at: Place, target: string, stats: Stats): boolean {
     try {
       this.watcher.watch(target, stats);
-      this.#setWatched(at, true);
+      this.#setUnwatched(at, undefined);
     } catch (error) {
       if (codeOf(error) === "ENOENT") return false;
-      if (codeOf(error) !== "ENOSPC" && codeOf(error) !== "EMFILE") throw error;
-      this.#setWatched(at, false);
+      const cause = WATCH_LIMITS[codeOf(error) ?? ""];
+      if (cause === undefined) throw error;
+      this.#setUnwatched(at, cause);
     }
     return true;
   }
 
-  #setWatched(at: Place, isWatched: boolean): void {
+  /** @param cause - undefined if it is watched, or needs no watch */
+  #setUnwatched(at: Place, cause: string | undefined): void {
     const { faults } = this.#deps;
-    if (isWatched && this.#unwatched.delete(at.file)) faults.delete(`${at.file}\0`);
-    if (isWatched) return;
+    if (cause === undefined && this.#unwatched.delete(at.file)) faults.delete(`${at.file}\0`);
+    if (cause === undefined) return;
     this.#unwatched.add(at.file);
-    faults.set(`${at.file}\0`, { kind: "unwatched", path: nameOf(at), cause: WATCH_LIMIT });
+    faults.set(`${at.file}\0`, { kind: "unwatched", path: nameOf(at), cause });
   }
 }
 

@@ -132,6 +132,21 @@ it("a rename needs no space", requires("namespaces"), async () => {
   expect(readFileSync(node.at("files/b")).equals(content)).toBe(true);
 });
 
+it(
+  "without an inotify instance, a commit waits for its file, and the problem names that limit",
+  requires("namespaces"),
+  async () => {
+    const [node] = await Scripted.create("standalone");
+    // The limit belongs to the new user namespace.
+    const script = 'echo 0 > /proc/sys/user/max_inotify_instances && exec "$@"';
+    (node.wrapper as string[]).push("unshare", "--map-root-user", "sh", "-c", script, "sh");
+    await startAll([node]);
+    await node.evaluate(store({ a: "a" }));
+    expect(await node.ctl("files", "list")).toContain("files/a");
+    expect(await doctor(node)).toMatch(/raise fs\.inotify\.max_user_instances/);
+  },
+);
+
 describe.each(MODES)("%s", requires("linux"), (mode) => {
   it("a listed directory that the application removes and creates again is replicated", async () => {
     const members = await startAll(await Scripted.create(mode));
