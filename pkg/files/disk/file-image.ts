@@ -4,6 +4,7 @@ import { closeSync, fstatSync, readlinkSync, type Stats } from "node:fs";
 import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
 import { FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
 import { ChangedMeanwhile, isPaged, openToRead, type Pause, readAt } from "./read-disk.js";
+import { sizeWithoutSuperJournal } from "./super-journal.js";
 import { type WalCursor, WalFile, type WalPages } from "./wal-file.js";
 
 export class FileImage {
@@ -11,6 +12,7 @@ export class FileImage {
   readonly #descriptor: number;
   #wal: WalFile | undefined;
   #index: WalPages<number> | undefined;
+  #journalSize: number | undefined;
 
   private constructor(descriptor: number) {
     this.#descriptor = descriptor;
@@ -31,7 +33,14 @@ export class FileImage {
   }
 
   get size(): number {
-    return this.#pages()?.size ?? this.stats.size;
+    return this.#pages()?.size ?? this.#journalSize ?? this.stats.size;
+  }
+
+  /** Call for a rollback journal. @returns whether it is inside a commit of several databases */
+  omitSuperJournal(): boolean {
+    const read = (at: number, length: number): Buffer => readAt(this.#descriptor, at, length);
+    this.#journalSize = sizeWithoutSuperJournal(this.stats.size, read);
+    return this.#journalSize !== undefined;
   }
 
   /** From which `follow` completes what `read` has given, also if the database has changed meanwhile. */

@@ -102,6 +102,7 @@ export class Cutter {
       growths: new Map(),
       readings: cut.readings,
       pause: () => this.#pause(spool),
+      isSuspended: () => cut.phase === "suspended",
     };
     try {
       await this.#stabilize(attempt).finally(() => this.#resume());

@@ -36,11 +36,14 @@ export interface PathReading extends Reading {
   readonly trail?: Trail | undefined;
   readonly stamp: Stamp;
   readonly error?: Error;
+  /** The log's version can become wrong without an event of this path, so every cut reads it again. */
+  readonly isVolatile?: boolean;
 }
 
 export interface ReadContext {
   readonly readings: ReadonlyMap<string, PathReading>;
   readonly spool: Spool;
+  isSuspended(): boolean;
   readonly pause: Pause;
 }
 
@@ -97,7 +100,11 @@ export class PathReader {
       const read = { ...context, at, image, logged: before, prior };
       const followed = followWal(read);
       if (followed !== undefined) return { ...blank, ...followed, isFollowed: true };
-      return this.#compare(blank, read, inodeOf(recorded) === stats.ino);
+      const isVolatile = at.file.endsWith("-journal") && image.omitSuperJournal();
+      const reading = await this.#compare(blank, read, inodeOf(recorded) === stats.ino);
+      // The commit could take effect between the readings of two journals.
+      const isTorn = reading.isTorn || (isVolatile && !context.isSuspended());
+      return { ...reading, isTorn, isVolatile };
     });
   }
 

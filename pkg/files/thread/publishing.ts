@@ -62,6 +62,8 @@ export class Publishing {
   #scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
   #scanning: Promise<void> | undefined;
   #mapped: ReadonlySet<string> = new Set();
+  /** See `PathReading.isVolatile`. */
+  readonly #volatile = new Set<string>();
   /** An entry has failed, and may still take effect. */
   #isInDoubt = false;
   readonly #sending: Sending;
@@ -234,7 +236,7 @@ export class Publishing {
     const waitedMs = (file: string): number =>
       systemClock.monotonicMs() - (changes.pending.get(file) ?? systemClock.monotonicMs());
     const taken = await this.#cutter.take({
-      pending: changes.pending.keys(),
+      pending: [...changes.pending.keys(), ...this.#volatile],
       placeAt: (file) => directories.placeAt(file),
       async changes({ readings, phase }, pause) {
         await changes.watcher.passBarrier();
@@ -306,7 +308,9 @@ export class Publishing {
   #settle({ cut, logged }: TakenCut): void {
     const { changes, faults } = this.#deps;
     const { reader, restless } = this.#cutter;
-    for (const [file, { at }] of cut.readings) {
+    for (const [file, { at, isVolatile }] of cut.readings) {
+      if (isVolatile) this.#volatile.add(file);
+      else this.#volatile.delete(file);
       changes.pending.delete(file);
       const cause = "a program outside the application keeps changing it";
       if (restless.has(unitOf(file))) faults.set(file, { kind: "torn", path: nameOf(at), cause });
@@ -326,9 +330,9 @@ export class Publishing {
     const known = logged.filter(([{ at }, version]) => version || record.get(at));
     if (known.length === 0) return;
     record.atOnce(() => {
-      for (const [{ at, stamp, trail, content }, version] of known) {
+      for (const [{ at, stamp, trail, content, isVolatile }, version] of known) {
         const text = content === undefined ? "none" : stampToRecord(stamp, readMs);
-        const isDoubted = trail?.appender !== undefined || this.#mapped.has(at.file);
+        const isDoubted = isVolatile || trail?.appender !== undefined || this.#mapped.has(at.file);
         record.set(at, version && { ...version, stamp: isDoubted ? doubted(text) : text });
       }
     });

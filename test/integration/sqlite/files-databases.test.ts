@@ -337,11 +337,11 @@ describe("beside a process that writes without a pause", requires("linux"), () =
     return child;
   }
 
-  async function leading() {
+  async function leading(settings = {}) {
     const log = new FileLog();
-    const leader = new Disk(log, { "data/a": "" });
+    const leader = new Disk(log, { "data/a": "" }, settings);
     leader.writers = new Writers(`${MARK}=${leader.directory}`);
-    return { leader: await leader.lead(), follower: await new Disk(log).follow() };
+    return { leader: await leader.lead(), follower: await new Disk(log, {}, settings).follow() };
   }
 
   it.each(["WAL", "DELETE"])(
@@ -367,6 +367,34 @@ describe("beside a process that writes without a pause", requires("linux"), () =
         expect([count >= before, [0, 1].includes(count - rows)]).toEqual([true, true]);
       }
       expect([child.exitCode, (await leader.member.status()).faults]).toEqual([null, []]);
+    },
+  );
+
+  it.each([[["data"]], [["data/a.db", "data/b.db"]]])(
+    "FS-9 a cut has all of a commit of two databases or none, with the list %j",
+    async (listed) => {
+      const { leader, follower } = await leading({ listed });
+      const script = `const db = new (require("better-sqlite3"))("data/a.db");
+        db.exec("ATTACH 'data/b.db' AS b; CREATE TABLE main.t AS SELECT 0 AS n; CREATE TABLE b.t AS SELECT 0 AS n");
+        require("fs").writeSync(1, "ready");
+        for (;;) db.exec("BEGIN; UPDATE main.t SET n = n - 1; UPDATE b.t SET n = n + 1; COMMIT");`;
+      await writer(leader, script, true);
+      for (let round = 0; round < 40; round += 1) {
+        await leader.commit();
+        await follower.drain();
+        const copy = scratchDirectory();
+        fs.cpSync(follower.at("data"), copy, {
+          recursive: true,
+          filter: (one) => !one.includes(".nornic"),
+        });
+        const balances = ["a.db", "b.db"].map((name) => {
+          const db = new Database(`${copy}/${name}`);
+          const balance = db.prepare("SELECT n FROM t").pluck().get();
+          db.close();
+          return balance;
+        });
+        expect(balances[0] + balances[1], `round ${round}`).toBe(0);
+      }
     },
   );
 
