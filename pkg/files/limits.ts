@@ -29,6 +29,8 @@ export const FILE_LIMITS = {
   /** A staged file that no cut has used for this long is forgotten. */
   stagedMs: 60_000,
   tickMs: 250,
+  /** How often cuts look for mappings while no listed file but SQLite's is open for reading and writing. */
+  mappingsMs: 250,
   /** The interval of the scan that finds changes without an event, and repeats failed paths. */
   rescanMs: 30_000,
   retryMs: 200,

@@ -36,6 +36,18 @@ export class OpenFiles {
     const known = this.#describe(file);
     // A log stays open, and must not cost each cut a scan.
     if (known?.appends || this.#isCurrent) return known;
+    this.#scan();
+    return this.#describe(file);
+  }
+
+  /** Whether one of these files is open for reading and writing, as a writable mapping requires. */
+  mayMap(isChosen: (file: string) => boolean): boolean {
+    this.#scan();
+    const files = this.#links.keys().filter(isChosen);
+    return files.some((file) => this.#descriptorsOf(file).some(({ flags }) => flags & O_RDWR));
+  }
+
+  #scan(): void {
     this.#isCurrent = true;
     this.#links = new Map();
     for (const directory of this.#pids().map((pid) => `/proc/${pid}/fd`)) {
@@ -46,7 +58,6 @@ export class OpenFiles {
           this.#links.set(target, [...(this.#links.get(target) ?? []), link]);
       }
     }
-    return this.#describe(file);
   }
 
   /** The files that a process can change through memory, which need not change their times. */
@@ -57,14 +68,18 @@ export class OpenFiles {
     return new Set(maps.join("\n").match(/(?<=^\S+ .w.s [^/\n]*)\/.*/gm));
   }
 
-  #describe(file: string): OpenFile | undefined {
-    const all = (this.#links.get(file) ?? []).flatMap((link) => {
+  #descriptorsOf(file: string): { readonly link: string; readonly flags: number }[] {
+    return (this.#links.get(file) ?? []).flatMap((link) => {
       if (orUndefined(() => readlinkSync(link)) !== file) return [];
       const info = orUndefined(() => readFileSync(link.replace("/fd/", "/fdinfo/"), "latin1"));
       const [, flags = "0"] = /^flags:\s*(\d+)/m.exec(info ?? "") ?? [];
       const relevant = Number.parseInt(flags, 8) & (O_WRONLY | O_RDWR | O_APPEND);
       return { link, flags: relevant };
     });
+  }
+
+  #describe(file: string): OpenFile | undefined {
+    const all = this.#descriptorsOf(file);
     const writing = all.filter(({ flags }) => flags & (O_WRONLY | O_RDWR));
     const appends = writing.every(({ flags }) => flags & O_APPEND);
     const [first] = writing;

@@ -20,6 +20,7 @@ import {
   followWal,
   type Trail,
 } from "./file-reader.js";
+import { Mappings } from "./mappings.js";
 import { OpenFiles } from "./open-files.js";
 import { type Edits, wholeOf } from "./patches.js";
 import { inodeOf } from "./record.js";
@@ -51,6 +52,7 @@ export class PathReader {
   /** Of the logged versions, each with that version's index. */
   readonly trails = new Map<string, Trail & { readonly index: number }>();
   readonly openFiles: OpenFiles;
+  readonly mappings: Mappings;
   readonly #deps: MemberDeps;
   readonly #stager: Stager | undefined;
 
@@ -58,6 +60,7 @@ export class PathReader {
     this.#deps = deps;
     this.#stager = stager;
     this.openFiles = new OpenFiles(() => deps.writers.pids());
+    this.mappings = new Mappings(this.openFiles, deps.directories);
   }
 
   /** A reading that has found nothing yet. */
@@ -87,7 +90,8 @@ export class PathReader {
     const kept = this.trails.get(at.file);
     const trail = kept?.index === blank.base && kept.inode === stats.ino ? kept : undefined;
     const recorded = record.get(at);
-    if (recorded?.stamp === blank.stamp.text && recorded.index === blank.base)
+    const isMapped = this.mappings.files.has(at.file);
+    if (!isMapped && recorded?.stamp === blank.stamp.text && recorded.index === blank.base)
       return { ...blank, content: logged?.content, trail };
     const before = isRegular(logged?.content) ? logged.content : undefined;
     const { content, edits, base, trail: newer } = context.readings.get(at.file) ?? {};
@@ -100,9 +104,9 @@ export class PathReader {
       const read = { ...context, at, image, logged: before, prior };
       const followed = followWal(read);
       if (followed !== undefined) return { ...blank, ...followed, isFollowed: true };
-      const isVolatile = at.file.endsWith("-journal") && image.omitSuperJournal();
+      const isVolatile = isMapped || (at.file.endsWith("-journal") && image.omitSuperJournal());
       const reading = await this.#compare(blank, read, inodeOf(recorded) === stats.ino);
-      // The commit could take effect between the readings of two journals.
+      // No event would show a write to memory, or a commit between the readings of two journals.
       const isTorn = reading.isTorn || (isVolatile && !context.isSuspended());
       return { ...reading, isTorn, isVolatile };
     });
@@ -112,10 +116,10 @@ export class PathReader {
   async #compare(blank: PathReading, read: FileRead, isLogged: boolean): Promise<PathReading> {
     const { at, image, logged } = read;
     // HO-4: a staged file is logged whole, because the digest of a patch would read all of it again.
-    const isStaged = this.#stager?.isComplete(image.stats);
+    const isStaged = !this.mappings.files.has(at.file) && this.#stager?.isComplete(image.stats);
     const appender = isStaged ? undefined : this.#appenderOf(at.file, image.stats);
     const startMs = systemClock.monotonicMs();
-    const staged = image.cursor ? [] : (this.#stager?.hashesOf(image) ?? []);
+    const staged = isStaged && !image.cursor ? (this.#stager?.hashesOf(image) ?? []) : [];
     const state = await compareFile(this.#deps, read, appender, staged);
     if (isLogged && logged?.size) this.#timeRead(read, systemClock.monotonicMs() - startMs);
     const hasChanged = stampOf(at.file, statOf(at.file)).text !== blank.stamp.text;

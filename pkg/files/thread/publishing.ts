@@ -61,7 +61,6 @@ export class Publishing {
   #earliestMs = 0;
   #scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
   #scanning: Promise<void> | undefined;
-  #mapped: ReadonlySet<string> = new Set();
   /** See `PathReading.isVolatile`. */
   readonly #volatile = new Set<string>();
   /** An entry has failed, and may still take effect. */
@@ -133,7 +132,7 @@ export class Publishing {
     await this.#scanning;
     try {
       await replica.open();
-      this.#mapped = this.#cutter.reader.openFiles.mapped();
+      this.#cutter.reader.mappings.refresh();
       for (const { absolute } of directories.active)
         await changes.scan(absolute, this.#pause, (at) => this.#verify(at));
       this.#cutter.mayHaveGarbage ||= replica.files.hasUnusedChunks();
@@ -166,7 +165,7 @@ export class Publishing {
   /** A file whose stamp is in doubt is read here, where it delays no cut. */
   async #verify(at: Place): Promise<void> {
     const { changes, record, replica } = this.#deps;
-    const { trails } = this.#cutter.reader;
+    const { trails, mappings } = this.#cutter.reader;
     const recorded = record.get(at);
     const { content } = recorded ?? {};
     if (changes.pending.has(at.file) && !trails.get(at.file)?.appender) return;
@@ -187,7 +186,7 @@ export class Publishing {
     const isSame = stamp && stamp.text === stampOf(at.file, statOf(at.file)).text;
     const isLogged = replica.files.get(at)?.index === recorded?.index;
     if (!recorded || !isSame || !isLogged) changes.report(at.file);
-    else if (!this.#mapped.has(at.file))
+    else if (!mappings.files.has(at.file))
       record.atOnce(() => record.set(at, { ...recorded, stamp: stampToRecord(stamp, readMs) }));
   }
 
@@ -235,8 +234,10 @@ export class Publishing {
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
       systemClock.monotonicMs() - (changes.pending.get(file) ?? systemClock.monotonicMs());
+    const { mappings } = this.#cutter.reader;
+    mappings.refresh();
     const taken = await this.#cutter.take({
-      pending: [...changes.pending.keys(), ...this.#volatile],
+      pending: [...changes.pending.keys(), ...this.#volatile, ...mappings.files],
       placeAt: (file) => directories.placeAt(file),
       async changes({ readings, phase }, pause) {
         await changes.watcher.passBarrier();
@@ -332,7 +333,7 @@ export class Publishing {
     record.atOnce(() => {
       for (const [{ at, stamp, trail, content, isVolatile }, version] of known) {
         const text = content === undefined ? "none" : stampToRecord(stamp, readMs);
-        const isDoubted = isVolatile || trail?.appender !== undefined || this.#mapped.has(at.file);
+        const isDoubted = isVolatile || trail?.appender !== undefined;
         record.set(at, version && { ...version, stamp: isDoubted ? doubted(text) : text });
       }
     });

@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import Libsql from "libsql";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
@@ -397,6 +398,32 @@ describe("beside a process that writes without a pause", requires("linux"), () =
       }
     },
   );
+
+  it("FS-4 a cut is one moment of two mapped files", requires("python"), async () => {
+    const { leader, follower } = await leading();
+    for (const name of ["first", "second"]) leader.write(`data/${name}`, Buffer.alloc(8));
+    await leader.commit();
+    const script = `import itertools, mmap
+files = [open("data/" + name, "r+b") for name in ("first", "second")]
+counters = [memoryview(mmap.mmap(file.fileno(), 0)).cast("d") for file in files]
+for n in itertools.count(1):
+  for counter in counters: counter[0] = n
+  if n == 1: print("ready", flush=True)`;
+    const env = { ...process.env, [MARK]: leader.directory };
+    const child = spawn("python3", ["-c", script], { cwd: leader.directory, env });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    await once(child.stdout, "data");
+    await sleep(FILE_LIMITS.mappingsMs);
+    const counterOf = (disk: Disk, name: string) =>
+      new Float64Array(new Uint8Array(fs.readFileSync(disk.at(`data/${name}`))).buffer)[0];
+    for (let round = 0; round < 10; round += 1) {
+      const before = counterOf(leader, "first");
+      await leader.commit();
+      await follower.drain();
+      const [first, second] = ["first", "second"].map((name) => counterOf(follower, name));
+      expect([first >= before, [0, 1].includes(first - second)]).toEqual([true, true]);
+    }
+  });
 
   it("a file that an outside process keeps changing is logged, and reported", async () => {
     const { leader } = await leading();
