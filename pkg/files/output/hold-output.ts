@@ -2,6 +2,7 @@ import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
 import { FILES_VARIABLE } from "../../runtime/node/writer-mark.js";
 import { trackBegunWrites } from "./begun-writes.js";
+import { reportEdits } from "./edited-files.js";
 import { holdSockets } from "./hold-sockets.js";
 import { paceLargeWrites } from "./large-writes.js";
 import { OutputLink } from "./link.js";
@@ -21,6 +22,7 @@ export function holdOutput(): void {
   // A paced call wraps or replaces the tracked one, so no output waits for a whole large file.
   trackBegunWrites();
   paceLargeWrites(link);
+  reportEdits(link);
   flushBeforeBlocking(link);
   subscribe("tracing:net.server.listen:asyncEnd", () => link.onListening());
   syncBuiltinESMExports();

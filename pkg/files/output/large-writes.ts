@@ -167,11 +167,11 @@ function isPath(given: unknown): given is PathLike {
   return typeof given === "string" || given instanceof URL || Buffer.isBuffer(given);
 }
 
-function absolute(given: PathLike | undefined): string {
+export function absolute(given: PathLike | undefined): string {
   return path.resolve(given instanceof URL ? fileURLToPath(given) : String(given ?? ""));
 }
 
-function isLargeFile(given: unknown): boolean {
+export function isLargeFile(given: unknown): boolean {
   try {
     const stats = isPath(given) ? fs.statSync(given, { throwIfNoEntry: false }) : undefined;
     return stats?.isFile() === true && stats.size > OUTPUT_LIMITS.unstagedBytesMax;

@@ -93,6 +93,10 @@ export class OutputLink {
     });
   }
 
+  onEdited(file: string): void {
+    this.#write(encodeLine(["edited", file]));
+  }
+
   onListening(): void {
     this.#write(encodeLine(["listening"]));
   }

@@ -15,6 +15,8 @@ export type ThreadMessage =
   | readonly [kind: "hello", token: string]
   /** The thread has a listener. */
   | readonly [kind: "listening"]
+  /** The thread has opened or written this large file in place. */
+  | readonly [kind: "edited", file: string]
   /** Tickets increase, so the response to one also decides all earlier ones. */
   | readonly [kind: "barrier", ticket: number]
   /** The file is about to appear at its destination, which need not be listed. */

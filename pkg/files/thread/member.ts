@@ -208,6 +208,10 @@ export class FileMember {
     }
   }
 
+  onEdited(file: string): void {
+    this.#publishing?.onEdited(file);
+  }
+
   async stage(file: string): Promise<void> {
     await this.#publishing?.stager.stage(file);
   }

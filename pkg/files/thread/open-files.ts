@@ -32,6 +32,12 @@ export class OpenFiles {
     this.#isCurrent = false;
   }
 
+  /** Call if a file that is known to be appended to may have got another descriptor. */
+  forget(): void {
+    this.#links.clear();
+    this.expire();
+  }
+
   find(file: string): OpenFile | undefined {
     const known = this.#describe(file);
     // A log stays open, and must not cost each cut a scan.

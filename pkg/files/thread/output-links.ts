@@ -20,7 +20,7 @@ import type { FileMember } from "./member.js";
 import { OutputState } from "./output-state.js";
 
 export interface OutputLinksDeps {
-  readonly member: Pick<FileMember, "barrier" | "stage">;
+  readonly member: Pick<FileMember, "barrier" | "stage" | "onEdited">;
   readonly paths: ListedPaths;
   readonly host: Pick<FilesHost, "confirmLeadership">;
 }
@@ -73,6 +73,7 @@ export class OutputLinks {
     } else if (message[0] === "listening")
       this.#state.publishListeners(this.#listeners.add(socket).size);
     else if (message[0] === "barrier") void this.#pass(socket, message[1]);
+    else if (message[0] === "edited") this.#deps.member.onEdited(message[1]);
     else if (message[0] === "stage") {
       const respond = (): void => this.#send(socket, ["stage", message[1]]);
       this.#stage(message[2], message[3]).then(respond, respond);

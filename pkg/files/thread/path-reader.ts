@@ -51,6 +51,8 @@ export interface ReadContext {
 export class PathReader {
   /** Of the logged versions, each with that version's index. */
   readonly trails = new Map<string, Trail & { readonly index: number }>();
+  /** The files whose next reading must not continue from their former end. */
+  readonly edited = new Set<string>();
   readonly openFiles: OpenFiles;
   readonly mappings: Mappings;
   readonly #deps: MemberDeps;
@@ -87,6 +89,11 @@ export class PathReader {
     const blank = this.blank(at, stats, logged);
     if (stats === undefined || isOmitted(at, stats, context)) return blank;
     if (!stats.isFile()) return { ...blank, content: this.#describeOther(at, stats, logged) };
+    const isEdited = this.edited.delete(at.file);
+    if (isEdited) {
+      this.trails.delete(at.file);
+      this.openFiles.forget();
+    }
     const kept = this.trails.get(at.file);
     const trail = kept?.index === blank.base && kept.inode === stats.ino ? kept : undefined;
     const recorded = record.get(at);
@@ -96,7 +103,7 @@ export class PathReader {
     const before = isRegular(logged?.content) ? logged.content : undefined;
     const { content, edits, base, trail: newer } = context.readings.get(at.file) ?? {};
     const prior: FileState | undefined =
-      content && edits && base === blank.base && newer?.inode === stats.ino
+      !isEdited && content && edits && base === blank.base && newer?.inode === stats.ino
         ? { content, edits, trail: newer }
         : before &&
           trail && { content: before, edits: { chunks: new Map(), writes: new Map() }, trail };

@@ -112,6 +112,12 @@ export class Publishing {
     });
   }
 
+  onEdited(file: string): void {
+    if (this.#deps.directories.placeAt(file) === undefined) return;
+    this.#cutter.reader.edited.add(file);
+    this.#deps.changes.report(file);
+  }
+
   onTick(): void {
     const { changes } = this.#deps;
     if (this.#failure !== undefined) return;

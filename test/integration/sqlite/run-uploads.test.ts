@@ -21,12 +21,16 @@ it("FS-4 FS-11 a response follows all that was written to a large file that stay
       .map((name) => name + " " + hash("sha1", fs.readFileSync("data/" + name))).join();
     const large = () => randomBytes(12 * 2 ** 20);
     async function store() {
+      const log = fs.openSync("data/a", "a");
+      fs.writeSync(log, large());
       const stream = fs.createWriteStream("data/stream");
       for (const bytes of [large(), "more"]) await new Promise((done) => stream.write(bytes, done));
       await fs.promises.appendFile("data/appended", large());
       // As a checkpoint does: the journal's rows move into the main file.
       fs.writeFileSync("data/journal", "rows");
-      for (const flags of ["a", "w+"]) fs.writeSync(fs.openSync("data/" + flags, flags), large());
+      fs.writeSync(fs.openSync("data/w+", "w+"), large());
+      fs.writeFileSync("data/a", "header", { flag: "r+" });
+      fs.writeSync(log, "more");
       fs.rmSync("data/journal");
     }
     require("http").createServer(async ({ url }, response) => {
