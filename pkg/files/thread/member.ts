@@ -467,9 +467,8 @@ export class FileMember {
     if (this.#ticks % TICKS_PER_REPORT !== 0) return;
     const report = async (): Promise<void> => {
       host.report(await this.status());
-      // A new lock file in a directory that is being emptied would make its removal fail.
       for (const root of this.#state && this.#changes.isEmpty ? directories.active : [])
-        if (root.renewLock()) directories.recordRoot(root, root.isTrusted);
+        if (root.renewLockIfStillMissing()) directories.recordRoot(root, root.isTrusted);
     };
     report().catch(() => {});
   }

@@ -27,6 +27,7 @@ export class Root implements ListedPath {
   #directory: { readonly path: string; readonly stats: Stats; readonly fd: number } | undefined;
   #lock: { readonly file: string; readonly held: FileLock | undefined } | undefined;
   #seen = "";
+  #wasLockMissing = false;
 
   constructor({ name, absolute }: ListedPath) {
     this.name = name;
@@ -58,6 +59,13 @@ export class Root implements ListedPath {
     if (lock === undefined || (lock.held && statOf(lock.file))) return false;
     this.#takeLock(lock.file);
     return true;
+  }
+
+  /** A new lock file in a directory that is being emptied would make its removal fail. */
+  renewLockIfStillMissing(): boolean {
+    const wasMissing = this.#wasLockMissing;
+    this.#wasLockMissing = !wasMissing && !(this.#lock?.held && statOf(this.#lock.file));
+    return wasMissing && this.renewLock();
   }
 
   detach(): void {
