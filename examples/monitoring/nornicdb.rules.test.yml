@@ -229,7 +229,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: nornicdb, cluster_id: a, region: eu, peer: n1}
             exp_annotations:
-              summary: "n1 of a in region eu is unreachable from its peers"
+              summary: "n1 of a in region eu is unreachable from its peers, or not ready"
               action: "Run nornicctl member list, then start the node or remove it from the cluster."
 
   - name: an expired certificate is reported as expired

@@ -155,7 +155,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} is unreachable from its peers"
+          summary: "{{ $labels.peer }} of {{ $labels.cluster_id }}{{ with $labels.region }} in region {{ . }}{{ end }} is unreachable from its peers, or not ready"
           action: "Run nornicctl member list, then start the node or remove it from the cluster."
       - alert: NornicNodeBehind
         expr: nornicdb_replication_lag_entries > 1000

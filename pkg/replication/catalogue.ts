@@ -158,6 +158,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   region_conflict: { ...ERROR, remedy: REGION_STATUS },
   region_refused: { ...ERROR, ...ANNOUNCED, remedy: REGION_STATUS },
   region_differs: { ...ERROR, remedy: "run nornicctl verify" },
+  member_unready: { ...ERROR, ...ANNOUNCED, remedy: "run nornicctl doctor on that member" },
   member_refused: {
     ...DEGRADED,
     remedy: "give all nodes the same cluster.secret, cluster id and certificate authority",

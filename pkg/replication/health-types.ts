@@ -18,6 +18,8 @@ export interface PeerHealth {
   readonly region?: string | null | undefined;
   /** Set if the peer responds, but the handshake fails: the cause, such as another secret. */
   readonly refusal?: string | undefined;
+  /** Set on the leader if the peer replicates, but could not serve after a failover: the cause. */
+  readonly unready?: string | undefined;
   /** Time since the last contact; null if unknown on this node. */
   readonly lastContactMs: number | null;
 }

@@ -47,6 +47,7 @@ export type ProblemCode =
   | "region_conflict"
   | "region_refused"
   | "region_differs"
+  | "member_unready"
   | "member_refused"
   | "member_down"
   | "handshake_failed"

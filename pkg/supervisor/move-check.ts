@@ -1,4 +1,5 @@
 import type { MoveRequest } from "../replication/client/planned-move.js";
+import { isReplicating } from "../replication/health/member-readiness.js";
 import type { Health } from "../replication/health-types.js";
 
 /**
@@ -7,7 +8,7 @@ import type { Health } from "../replication/health-types.js";
  */
 export function wouldMove({ target, region, leaving }: MoveRequest, health: Health): boolean {
   const { nodeId, peers, primaryRegion } = health;
-  const responding = peers.filter(({ healthy }) => healthy);
+  const responding = peers.filter(isReplicating);
   if (region !== undefined) {
     const isOther = primaryRegion !== undefined && primaryRegion !== region;
     return isOther && responding.some((peer) => peer.region === region);

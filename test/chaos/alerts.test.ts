@@ -114,7 +114,7 @@ describe("the alerts of examples/monitoring", OPTIONS, () => {
       await first.kill();
       await prometheus.waitForAlerts("killed", [
         `NornicNodeDown: killed-${first.id} is down`,
-        `NornicMemberAway: ${first.id} of killed is unreachable from its peers`,
+        `NornicMemberAway: ${first.id} of killed is unreachable from its peers, or not ready`,
         "NornicDegradedProblem: killed-* may not survive the next failure: member_down",
       ]);
       await second.kill();

@@ -61,6 +61,29 @@ describe.each(["raft", "ha_standby"] as const)("%s", (mode) => {
     },
   );
 
+  it("DR-52 the leader reports a member that has diverged twice, and prefers another", async () => {
+    const { cluster, leader, corrupt } = await start();
+    const [victim] = cluster.followers();
+    for (const _time of [1, 2]) {
+      await corrupt(victim);
+      await cluster.verify();
+    }
+    await cluster.settle();
+    const cause = expect.stringMatching(`^${victim} is not ready: .*changed outside apply`);
+    const { faultTolerance, problems } = await cluster.health(leader);
+    expect(faultTolerance?.now).toBe("no loss of a node");
+    expect(problems.filter(needsAttention)).toMatchObject([
+      { code: "member_unready", severity: "error", subject: victim, cause },
+    ]);
+    if (mode === "raft") {
+      await cluster.deploy([leader], inserting, "close");
+      expect(cluster.leader()).not.toBe(victim);
+    }
+    await cluster.deploy([victim], inserting, "close");
+    await cluster.settle();
+    expect((await cluster.health(cluster.leader())).problems.filter(needsAttention)).toEqual([]);
+  });
+
   it("VF-25 a snapshot at the index of the last comparison proves nothing", async () => {
     const { cluster, leader, corrupt, snapshot } = await start();
     await cluster.verify();

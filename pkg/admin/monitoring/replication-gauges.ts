@@ -29,10 +29,12 @@ export class ReplicationGauges {
         "nornicdb_replication_lag_seconds",
         "Replication lag of this node in seconds",
       ),
-      peerHealthy: gauge("nornicdb_replication_peer_healthy", "1 while the peer responds", [
-        "peer",
-      ]),
-      peer: gauge("nornicdb_peer_healthy", "1 while the peer responds", ["peer"]),
+      peerHealthy: gauge(
+        "nornicdb_replication_peer_healthy",
+        "1 while the peer responds and is ready",
+        ["peer"],
+      ),
+      peer: gauge("nornicdb_peer_healthy", "1 while the peer responds and is ready", ["peer"]),
       term: gauge("nornicdb_raft_term", "Current term"),
       walPosition: gauge("nornicdb_wal_position", "Last index in the write-ahead log"),
       walBytes: gauge("nornicdb_wal_size_bytes", "Size of the write-ahead log in bytes"),

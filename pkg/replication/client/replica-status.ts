@@ -1,4 +1,5 @@
 import type { JsonValue } from "../../base/index.js";
+import { isReplicating } from "../health/member-readiness.js";
 import type { Health, RegionHealth } from "../health-types.js";
 import type { Mode } from "../replicator.js";
 
@@ -65,9 +66,9 @@ export async function fetchReplicaStatus(
     durableIndex: leader.durableIndex,
     nodes: leader.peers
       .filter(({ role }) => role !== "learner")
-      .map(({ id, healthy, lag, state }) => ({
+      .map(({ id, lag, state, ...peer }) => ({
         name: id,
-        isReachable: healthy,
+        isReachable: isReplicating(peer),
         reached: lag === null || state === "syncing" ? 0 : leader.lastIndex - lag,
       })),
     regions: (ofRegions?.regions ?? [])

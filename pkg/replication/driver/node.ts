@@ -172,6 +172,8 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   #retry: Cancel | undefined;
   /** The last reason why the node could not serve, as reported to event listeners. */
   #lastOutage: string | undefined;
+  /** See `ModeHost.unready`. */
+  #unready: string | undefined;
   #hasLoggedTolerance = false;
   #nextStepDownMs = Number.NEGATIVE_INFINITY;
   /** Requests for health still arrive while the log, which it reads, is being closed. */
@@ -288,6 +290,7 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
       graceMs: () => this.#largeEntries.graceMs,
       spareBytes: () => this.#disk.spareBytes(),
       health: () => this.health(),
+      unready: () => this.#unready,
       latencyHistory: () => this.#latency.minutes(),
       logHistory: () => this.#history?.describeLog() ?? null,
       restored: (position) => this.#driver.applier.restored(position),
@@ -744,7 +747,11 @@ export class ReplicationNode<State, I extends Kind, E extends Kind> {
   /** Emits a state event when the node becomes unavailable or recovers. */
   #reportOutage(): void {
     const { clock, listener } = this.#deps;
-    const outage = this.#outage()?.message ?? this.#leaderOutage();
+    const found = this.#outage();
+    const view = this.#lastView;
+    const refusal = view.state === "read_only" ? view.reason : null;
+    this.#unready = found?.cause ?? this.#scrubber.corruption ?? refusal ?? undefined;
+    const outage = found?.message ?? this.#leaderOutage();
     if (outage === this.#lastOutage) return;
     this.#lastOutage = outage;
     const { state, reason } = this.health();

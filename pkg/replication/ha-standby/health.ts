@@ -1,6 +1,7 @@
 import type { NodeId } from "../../base/index.js";
 import { problem, problemIf } from "../catalogue.js";
 import { diskProblems } from "../core/disk-conditions.js";
+import { withReadiness } from "../health/member-readiness.js";
 import type { Health, PeerHealth } from "../health-types.js";
 import type { ModeHealth } from "../mode/mode.js";
 import type { LogStore } from "../ports/index.js";
@@ -27,6 +28,8 @@ export interface HealthDeps {
   readonly pausedUntilMs: number | null;
   /** Why the arbiter cannot be used; undefined if it responds, or there is none. */
   readonly arbiterError: string | undefined;
+  /** Why members could not take over, as they have told the leader. */
+  readonly unreadyMembers: ReadonlyMap<NodeId, string>;
   /** Replaces the core's node ids in a text with names. */
   withNames(text: string): string;
   isConnected(id: NodeId): boolean;
@@ -127,7 +130,7 @@ function peerHealth(
   const seen = view.standbys.find(({ id }) => id === peer.id);
   const common = { id: nameOf(peer.id) as string, address: peer.address };
   if (seen !== undefined) {
-    return {
+    const standby = {
       ...common,
       role: seen.inSync ? "sync_standby" : "standby",
       healthy: seen.inContact && seen.aligned && !seen.isSyncOverdue,
@@ -137,6 +140,7 @@ function peerHealth(
       state: stateOf(seen, connected),
       lastContactMs: seen.silentTicks * tickMs,
     };
+    return withReadiness(standby, deps.unreadyMembers.get(peer.id));
   }
   const isPrimary = peer.id === primary;
   const silentTicks = isPrimary ? view.silentTicks : null;

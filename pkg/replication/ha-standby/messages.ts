@@ -93,6 +93,8 @@ export interface HaHeartbeatResponse {
   readonly stopping?: true;
   /** How long the sender's state machine has kept work waiting. Omitted if 0. */
   readonly applyDelayMs?: number;
+  /** Why the sender could not serve clients if it took over. */
+  readonly unready?: string;
 }
 
 /**

@@ -98,6 +98,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       isPrimary: () => this.host.state().lead !== null,
       onMessage: (from, body) => {
         if (body.kind === "heartbeat") this.#deps.promises.update(body.promiseMs);
+        else if (body.kind === "heartbeat_response") this.onHeartbeatResponse(from, body);
         this.input({ kind: "message", from, body });
       },
       onUnreachable: (peer) => this.input({ kind: "unreachable", peer }),
@@ -188,7 +189,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
         this.#peers.send(
           effect.to,
           effect.body.kind === "heartbeat_response"
-            ? this.withApplyDelay(this.#withStoredPromise(effect.body))
+            ? this.withReadiness(this.#withStoredPromise(effect.body))
             : effect.body,
         );
         return;
@@ -310,6 +311,7 @@ export class HaMode extends PeerMode<HaState, HaInput, HaOwnEffect> {
       state: this.host.state(),
       lagMs: this.#metrics.lagMs(),
       pausedUntilMs: this.#deps.pause.untilMs,
+      unreadyMembers: this.unreadyMembers,
       isConnected: (id) => this.#peers.isConnected(id),
       // A peer that is configured by address gives its name only at the first contact.
       nameOf: (id) => this.#peers.knownNameOf(id) ?? this.host.otherWriter() ?? id,

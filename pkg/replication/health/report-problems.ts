@@ -42,7 +42,7 @@ function divergenceProblem({ nodes }: Divergence): HealthProblem {
 }
 
 function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth): HealthProblem[] {
-  const { id: subject, state, refusal } = peer;
+  const { id: subject, state, refusal, unready } = peer;
   if (refusal !== undefined) {
     const cause = `${subject} responds, but the handshake fails: ${refusal}`;
     return [problem("member_refused", cause, { subject })];
@@ -50,6 +50,12 @@ function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth)
   // A follower knows only its own connections, which may be waiting to redial a working member.
   const isFollower = leaderId !== null && leaderId !== nodeId;
   if (isFollower || state === "forked" || state === "foreign") return [];
+  if (unready !== undefined) {
+    const cause = `${subject} is not ready: ${unready}`;
+    // No failover chooses a learner.
+    const severity = peer.role === "learner" ? "degraded" : undefined;
+    return [problem("member_unready", cause, { subject, ...(severity && { severity }) })];
+  }
   if (peer.healthy === false) {
     const down = problem("member_down", `${subject} is not replicating`, { subject });
     const text = `start or reconnect it; if it is lost, run ${sh`nornicctl member remove ${subject}`}, because upgrades wait for it`;

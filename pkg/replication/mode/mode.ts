@@ -47,6 +47,8 @@ export interface ModeHost<State, I> {
   /** Free disk space above the reserve; negative below it. */
   spareBytes(): number;
   health(): Health;
+  /** Why this node could not serve clients as leader, as of the last housekeeping. */
+  unready(): string | undefined;
   /** Per-minute latencies of the last hour. */
   latencyHistory(): readonly LatencyMinute[];
   /** The response to `log history`. */

@@ -5,8 +5,8 @@ import { CommitTimes, type ReplicaPosition } from "../progress/index.js";
 /** A follower that gathers batches has shorter delays in normal operation. They count as 0. */
 const DELAY_MS_MIN = 200;
 const PROBE_INTERVAL_MS = 250;
-/** A lost state skips its entries at once, but is the worst choice for a successor. */
-const LOST_DELAY_MS = 3_600_000;
+/** A lost or unready state may pass its entries at once, but is the worst choice for a successor. */
+export const LOST_DELAY_MS = 3_600_000;
 
 /**
  * DR-23: measures how long this node's state machine has kept work waiting: the oldest committed

@@ -11,6 +11,7 @@ import { ReplicationError } from "../errors.js";
 import { FailoverLog } from "../failover-log.js";
 import type { Router, RouterDeps } from "../forwarding/index.js";
 import { handshakeRehearsal } from "../health/handshake-rehearsal.js";
+import { isReplicating, toWireCause } from "../health/member-readiness.js";
 import { type Rehearsal, Rehearsals } from "../health/rehearsals.js";
 import type { Divergence } from "../health-types.js";
 import type { LogHold } from "../mode/log-retention.js";
@@ -49,7 +50,7 @@ import {
 } from "../upgrade/index.js";
 import { Verification, type VerificationHost } from "../verification/index.js";
 import { AdminRouter } from "./admin-router.js";
-import { ApplyDelay } from "./apply-delay.js";
+import { ApplyDelay, LOST_DELAY_MS } from "./apply-delay.js";
 import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
 import type { PromiseFile } from "./promise-file.js";
 import { reportHandlers } from "./reports.js";
@@ -102,6 +103,8 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   #ticking: Cancel | undefined;
   #closing: Promise<void> | undefined;
 
+  /** DR-52: the cause that each member gave in its last heartbeat response, if it gave one. */
+  protected readonly unreadyMembers: Map<NodeId, string> = new Map();
   protected readonly failovers: FailoverLog;
   protected readonly salvageFiles: SalvageFiles;
   protected readonly verification: Verification;
@@ -281,9 +284,18 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
     this.#catchUp.observe(this.position(), this.#deps.clock.monotonicMs());
   }
 
-  protected withApplyDelay<Response extends object>(response: Response): Response {
+  /** Adds to a heartbeat response whether, and how soon, this node could take over. */
+  protected withReadiness<Response extends object>(response: Response): Response {
+    const cause = this.host.unready();
+    if (cause !== undefined)
+      return { ...response, applyDelayMs: LOST_DELAY_MS, unready: toWireCause(cause) };
     const applyDelayMs = this.#applyDelay.ms;
     return applyDelayMs === 0 ? response : { ...response, applyDelayMs };
+  }
+
+  protected onHeartbeatResponse(from: NodeId, { unready }: { readonly unready?: string }): void {
+    if (unready === undefined) this.unreadyMembers.delete(from);
+    else this.unreadyMembers.set(from, unready);
   }
 
   /**
@@ -593,9 +605,9 @@ export abstract class PeerMode<State extends PeerState, I, E> extends Mode<State
   override logHolds(): readonly LogHold[] {
     const { base, last } = this.#deps.log;
     const peers = this.host.state().lead === null ? [] : this.protocolHealth().peers;
-    const holds = peers.map(({ lag, healthy }) => {
-      const after = last.index - (lag ?? last.index);
-      const isResponsive = healthy && after >= base.index;
+    const holds = peers.map((peer) => {
+      const after = last.index - (peer.lag ?? last.index);
+      const isResponsive = isReplicating(peer) && after >= base.index;
       return {
         holder: "member" as const,
         after,

@@ -141,6 +141,8 @@ export interface HeartbeatResponse {
   readonly stopping?: true;
   /** How long the sender's state machine has kept work waiting. Omitted if 0. */
   readonly applyDelayMs?: number;
+  /** Why the sender could not serve clients if it took over. */
+  readonly unready?: string;
   /**
    * The sender refuses votes for `ms` in any case, and for `electionMs` unless the leader's host
    * refuses connections.

@@ -2,6 +2,7 @@ import { formatList, type LogIndex, type NodeId, type Term } from "../../base/in
 import { sh } from "../../base/shell.js";
 import { problem, problemIf } from "../catalogue.js";
 import { diskProblems } from "../core/disk-conditions.js";
+import { withReadiness } from "../health/member-readiness.js";
 import type { PeerHealth } from "../health-types.js";
 import type { ModeHealth } from "../mode/mode.js";
 import { byCommand, type HealthProblem, type Remedy } from "../problem.js";
@@ -25,6 +26,8 @@ export interface ModeHealthDeps {
   readonly leaderSilentMs: number;
   /** What a node without a membership waits for. */
   readonly waitingFor: string | undefined;
+  /** Why members could not take over, as they have told the leader. */
+  readonly unreadyMembers: ReadonlyMap<NodeId, string>;
   /** Whether a conflict of histories keeps the node from serving, which is a problem of its own. */
   isIsolated(): boolean;
   isConnected(id: NodeId): boolean;
@@ -179,7 +182,7 @@ function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
       }
       const isKnown = seen.hasResponded && !seen.lost;
       const phase = seen.lost ? "log_lost" : seen.phase;
-      return {
+      const member = {
         ...common,
         healthy: !seen.lost && !seen.isDisconnected && seen.silentTicks < HEALTHY_SILENT_TICKS,
         lag: isKnown ? view.lastIndex - seen.match : null,
@@ -188,6 +191,7 @@ function peerHealth(deps: ModeHealthDeps): readonly PeerHealth[] {
         state: seen.hasResponded || connected ? phase : "unreachable",
         lastContactMs: seen.silentTicks * tickMs,
       };
+      return withReadiness(member, deps.unreadyMembers.get(id));
     });
 }
 

@@ -196,6 +196,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
    */
   #onMessage(from: NodeId, body: RaftMessage): void {
     this.#discovery.onMessage(from, body);
+    if (body.kind === "heartbeat_response") this.onHeartbeatResponse(from, body);
     const isVote = body.kind === "vote_response" && body.granted;
     if (isVote && this.host.peerAhead() !== undefined) return;
     if (body.kind === "read_index" && this.host.isolation() !== undefined) {
@@ -225,7 +226,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
         this.#peers.send(
           effect.to,
           effect.body.kind === "heartbeat_response"
-            ? this.withApplyDelay(this.#withStoredPromise(effect.body))
+            ? this.withReadiness(this.#withStoredPromise(effect.body))
             : effect.body,
         );
         return;
@@ -344,6 +345,7 @@ export class RaftMode extends PeerMode<RaftState, RaftInput, RaftOwnEffect> {
       waitingFor: this.#discovery.reason,
       electionMs: timing.electionMs,
       sinceTickMs: this.sinceTickMs(),
+      unreadyMembers: this.unreadyMembers,
       leaderSilentMs: silentMs(state, timing),
     };
   }

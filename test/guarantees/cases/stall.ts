@@ -1,10 +1,12 @@
 import { expect, onTestFinished } from "vitest";
-import type { Guarantee } from "../harness/guarantee.js";
+import { type Guarantee, REPLICATED_MODES, type Setup } from "../harness/guarantee.js";
+
+const SHORT_TIMEOUT: Setup = { settings: { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" } };
 
 export const stall: readonly Guarantee[] = [
   {
     title: "DR-15 a leader whose apply stalls says so, hands over, and recovers when it resumes",
-    setup: { settings: { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" } },
+    setup: SHORT_TIMEOUT,
     async run(cluster) {
       const { driver, leader, members, model } = cluster;
       await cluster.put(leader);
@@ -34,6 +36,38 @@ export const stall: readonly Guarantee[] = [
       const wasLogged = members.length === 1 || driver.executesBeforeLogging !== true;
       expect((await leader.put("stalled", "1", options)).receipt.replayed).toBe(wasLogged);
       if (!wasLogged) model.stalled = "1";
+    },
+  },
+  {
+    title: "DR-52 the leader reports a follower that replicates but is not ready, until it is",
+    setup: SHORT_TIMEOUT,
+    modes: REPLICATED_MODES,
+    async run(cluster) {
+      const { driver, leader, follower } = cluster;
+      await cluster.put(leader);
+      await cluster.converge();
+      const resume = await driver.stall(follower.handle, follower.dataDir);
+      onTestFinished(resume);
+      await cluster.put(leader);
+      await expect.poll(() => follower.httpStatus("/readyz")).toBe(503);
+      const peer = async () =>
+        (await leader.handle.health()).peers.find(({ id }) => id === follower.id);
+      await expect
+        .poll(peer)
+        .toMatchObject({ healthy: false, unready: expect.stringContaining("stalled") });
+      expect(await leader.handle.health()).toMatchObject({
+        healthy: true,
+        faultTolerance: { now: "no loss of a node" },
+      });
+      for (const node of cluster.except(follower))
+        await expect(node.admin("status")).rejects.toThrow(
+          new RegExp(`exit 2.*survives +no loss.*${follower.id} is not ready`, "s"),
+        );
+      const metrics = await (await fetch(`${leader.replicator.adminUrl()}/metrics`)).text();
+      expect(metrics).toContain(`nornicdb_peer_healthy{peer="${follower.id}"} 0`);
+      resume();
+      await cluster.converge();
+      await leader.admin("status");
     },
   },
 ];

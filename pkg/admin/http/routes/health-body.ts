@@ -117,13 +117,14 @@ export function members(health: Health) {
     lag_bytes: health.isLeader ? 0 : (null as number | null),
   };
   const others = health.peers.map(
-    ({ id, address, role, state, healthy, lag, lagMs, lagBytes, region }) => ({
+    ({ id, address, role, state, healthy, unready, lag, lagMs, lagBytes, region }) => ({
       id,
       address,
       ...(region !== undefined && { region }),
       state,
       role,
       healthy: healthy && !health.divergence?.nodes.includes(id),
+      ...(unready !== undefined && { unready }),
       match_index: lag === null ? null : Math.max(0, health.lastIndex - lag),
       lag,
       lag_ms: lagMs ?? null,

@@ -1,4 +1,5 @@
 import { isSafeCount, type NodeId, parseNodeId, toLogIndex, toTerm } from "../../../base/index.js";
+import { UNREADY_CHARS_MAX } from "../../health/member-readiness.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
 import { PayloadFields } from "../../wire/index.js";
 import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "../messages.js";
@@ -149,6 +150,7 @@ function heartbeatResponse(body: HaHeartbeatResponse, sender: HaSender): PeerPay
       ...overdue,
       ...(body.stopping && { stopping: true }),
       ...(body.applyDelayMs !== undefined && { apply_delay_ms: body.applyDelayMs }),
+      ...(body.unready !== undefined && { unready: body.unready }),
     },
   };
 }
@@ -293,6 +295,7 @@ function toHeartbeatResponse(payload: PeerPayload, authenticated: NodeId | null)
     ...(x.value("overdue") !== undefined && x.flag("overdue") && { syncOverdue: true as const }),
     ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
     ...(x.value("apply_delay_ms") !== undefined && { applyDelayMs: x.count("apply_delay_ms") }),
+    ...(x.value("unready") !== undefined && { unready: x.text("unready", UNREADY_CHARS_MAX) }),
   };
 }
 

@@ -1,5 +1,6 @@
 import { formatList, type JsonValue } from "../../../base/index.js";
 import { problem } from "../../catalogue.js";
+import { isReplicating } from "../../health/member-readiness.js";
 import type { Health, PeerHealth, RegionHealth } from "../../health-types.js";
 import type { ModeHealth } from "../../mode/mode.js";
 import { byCommand, type HealthProblem } from "../../problem.js";
@@ -27,8 +28,8 @@ function regionHealth(region: string, peers: readonly PeerHealth[], leads: boole
   const lagOf = ({ lag }: PeerHealth): number => lag ?? Number.MAX_SAFE_INTEGER;
   const [best] = peers
     .filter((peer) => leads && peer.region === region)
-    .sort((a, b) => Number(b.healthy) - Number(a.healthy) || lagOf(a) - lagOf(b));
-  const state = best === undefined ? "unknown" : best.healthy ? "streaming" : "asking";
+    .sort((a, b) => Number(isReplicating(b)) - Number(isReplicating(a)) || lagOf(a) - lagOf(b));
+  const state = best === undefined ? "unknown" : isReplicating(best) ? "streaming" : "asking";
   return {
     region,
     state,
@@ -82,7 +83,7 @@ export function regionStatus(health: Health): JsonValue {
         reason: one.reason,
         address: one.address,
         members: members.length,
-        responding: members.filter(({ healthy }) => healthy).length,
+        responding: members.filter(isReplicating).length,
         lag_entries: isLagKnown ? one.lagEntries : null,
         lag_bytes: isLagKnown ? one.lagBytes : null,
         lag_ms: isLagKnown ? one.lagMs : null,

@@ -6,6 +6,7 @@ import {
   toLogIndex,
   toTerm,
 } from "../../../base/index.js";
+import { UNREADY_CHARS_MAX } from "../../health/member-readiness.js";
 import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
 import { badField, PayloadFields } from "../../wire/index.js";
 import type {
@@ -74,6 +75,7 @@ export function toPeerMessage(body: RaftMessage, sender: WireSender): PeerMessag
         ...(body.diskFull === true ? { full: true } : {}),
         ...(body.stopping && { stopping: true }),
         ...(body.applyDelayMs !== undefined && { apply_delay_ms: body.applyDelayMs }),
+        ...(body.unready !== undefined && { unready: body.unready }),
         ...(promise && { promise_ms: promise.ms, election_ms: promise.electionMs }),
       };
       return response({
@@ -324,6 +326,7 @@ function toResponse(from: NodeId, payload: PeerPayload): AppendResponse | Heartb
       ...(x.value("full") !== undefined && x.flag("full") ? { diskFull: true as const } : {}),
       ...(x.value("stopping") !== undefined && x.flag("stopping") && { stopping: true as const }),
       ...(x.value("apply_delay_ms") !== undefined && { applyDelayMs: x.count("apply_delay_ms") }),
+      ...(x.value("unready") !== undefined && { unready: x.text("unready", UNREADY_CHARS_MAX) }),
       ...(x.value("promise_ms") !== undefined && {
         promise: { ms: x.count("promise_ms"), electionMs: x.count("election_ms") },
       }),
