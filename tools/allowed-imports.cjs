@@ -73,6 +73,7 @@ module.exports = {
   "pkg/storage/values": "",
   "pkg/storage/fulltext": "",
   "pkg/storage": `runtime ${PORTS} threads state-machine`,
+  "pkg/storage/objects": `runtime runtime/node ${PORTS} replication/replicator storage storage/sqlite`,
   "pkg/storage/sqlite": `runtime runtime/node ${PORTS} threads state-machine storage`,
   "pkg/storage/migrations": `runtime runtime/node ${PORTS} threads state-machine storage`,
   "pkg/storage/threads": `runtime runtime/node ${PORTS} threads state-machine storage`,

@@ -1,8 +1,8 @@
 // usage: node server.mjs [1 | 2]
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { openStateMachine } from "nornic-replication";
+import { expireLeases } from "./expire-leases.mjs";
 
 const STATUS = { INVALID: 400, CONFLICT: 409, KEY_REUSED: 422, COMMIT_UNKNOWN: 504 };
 
@@ -10,14 +10,7 @@ const { queue } = await import(`./version-${process.argv[2] ?? 2}.mjs`);
 const node = await openStateMachine(queue, { env: process.env });
 
 // Only the leader expires leases. A former leader's commands are rejected.
-node.whileLeader(async ({ apply, signal }) => {
-  for (;;) {
-    await sleep(200, undefined, { signal });
-    if (await node.read(({ leased }) => leased.size > 0, { level: "ONE" })) {
-      await apply({ op: "expire", by: node.replicator.nodeId() });
-    }
-  }
-});
+node.whileLeader((leader) => expireLeases(node, leader));
 
 const summarize = ({ waiting, leased, done }) => ({
   version: node.version,

@@ -8,7 +8,7 @@ export const queue = defineStateMachine({
   initial: () => ({ waiting: new Map(), leased: new Map(), done: new Set() }),
   validate(command) {
     if (command.op === "take") return Number.isInteger(command.leaseMs) || "give leaseMs";
-    return command.op === "expire" || isId(command.id) || "id must be a string";
+    return ["expire", "renew"].includes(command.op) || isId(command.id) || "id must be a string";
   },
   commands: {
     add({ waiting, leased, done }, { id, payload = null }, context) {
@@ -22,7 +22,8 @@ export const queue = defineStateMachine({
       if (job === undefined) return null;
       waiting.delete(job.id);
       // The log index identifies this lease, so a worker with an earlier one cannot complete the job.
-      leased.set(job.id, { job, lease: context.index, untilMs: context.timestampMs + leaseMs });
+      const untilMs = context.timestampMs + leaseMs;
+      leased.set(job.id, { job, lease: context.index, leaseMs, untilMs });
       return { ...job, lease: context.index };
     },
     complete({ leased, done }, { id, lease }, context) {
@@ -31,6 +32,9 @@ export const queue = defineStateMachine({
       }
       leased.delete(id);
       done.add(id);
+    },
+    renew({ leased }, _command, context) {
+      for (const one of leased.values()) one.untilMs = context.timestampMs + one.leaseMs;
     },
     expire({ waiting, leased }, _command, context) {
       const expired = [...leased.values()].filter(({ untilMs }) => untilMs <= context.timestampMs);

@@ -18,7 +18,8 @@ export const queue = defineStateMachine({
       if (context.version < 2 || job === null) return job;
       const attempt = (state.attempts.get(job.id) ?? 0) + 1;
       state.attempts.set(job.id, attempt);
-      state.leased.get(job.id).untilMs = context.timestampMs + attempt * command.leaseMs;
+      const leaseMs = attempt * command.leaseMs;
+      Object.assign(state.leased.get(job.id), { leaseMs, untilMs: context.timestampMs + leaseMs });
       return { ...job, attempt };
     },
     complete(state, command, context) {

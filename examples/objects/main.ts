@@ -8,7 +8,6 @@ import {
   ObjectLeases,
   type ObjectOperation,
   openObjectCatalogue,
-  planEviction,
 } from "nornic-replication/storage";
 
 const HELP = `Runs a replicated object catalogue in this process.
@@ -55,11 +54,8 @@ class Objects {
    * Looks up an object and grants a lease, which protects it from eviction while the caller reads
    * it.
    */
-  async get(key: string) {
-    const at = await this.replicator.read("LEADER");
-    const found = await this.catalogue.getObject(key, at);
-    if (found !== undefined) this.leases.lease(key, LEASE_MS_MAX);
-    return found;
+  get(key: string) {
+    return this.leases.get(key, LEASE_MS_MAX);
   }
 
   async list(): Promise<string> {
@@ -69,10 +65,8 @@ class Objects {
   }
 
   async evict(bytes: number): Promise<string> {
-    const atLeast = await this.replicator.read("LEADER");
-    const plan = await planEviction(this.catalogue, this.leases, { bytes, atLeast });
-    if (plan === undefined) return "no candidates";
-    return JSON.stringify((await this.write(plan.operation)).result);
+    const { evicted } = await this.leases.evict(bytes);
+    return evicted.join(" ") || "no candidates";
   }
 }
 
@@ -92,10 +86,7 @@ async function main(): Promise<void> {
   const catalogue = await openObjectCatalogue({ path: path.join(values.folder, "objects.db") });
   await using replicator = createReplicator(config, catalogue);
   await replicator.start();
-  const leases = new ObjectLeases({ clock, leaseMsMax: LEASE_MS_MAX });
-  replicator.onEvent((event) => {
-    if (event.kind === "leader") leases.beginLeading();
-  });
+  const leases = new ObjectLeases({ replicator, catalogue, clock, leaseMsMax: LEASE_MS_MAX });
   await tour(new Objects(replicator, catalogue, leases));
 }
 

@@ -53,16 +53,15 @@ export type {
   StoredObject,
 } from "../storage/objects/catalogue.js";
 export { encodeObjectOperation } from "../storage/objects/commands.js";
-export { ObjectLeases, type ObjectLeasesOptions } from "../storage/objects/object-leases.js";
+export {
+  type Eviction,
+  ObjectLeases,
+  type ObjectLeasesOptions,
+} from "../storage/objects/object-leases.js";
 export type {
   ObjectCatalogueOptions,
   SqliteObjectCatalogue,
 } from "../storage/objects/open-object-catalogue.js";
-export {
-  type EvictionPlan,
-  type EvictionRequest,
-  planEviction,
-} from "../storage/objects/plan-eviction.js";
 export type {
   ConflictReads,
   RegionStorage,

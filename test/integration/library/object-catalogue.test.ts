@@ -129,7 +129,7 @@ describe("examples/objects", () => {
       "after put_end: video",
       "page-1 is at dram-2+1048576",
       "eviction while any object may be leased: no candidates",
-      'evicted: {"op":"evict","evicted":["page-1"],"kept":[]}',
+      "evicted: page-2",
       "after unmounting dram-2: video",
       expect.stringMatching(/^non-empty shards: [2-4]$/),
     ]);
