@@ -429,7 +429,7 @@ export const SETTINGS = {
   "cluster.verify_interval": setting(
     duration({ minMs: 1_000, maxMs: DAY }),
     "30s",
-    "Interval between replica verification rounds.",
+    "Interval between replica verification rounds. For a large defineStateMachine state it is lengthened to 100 times the duration of one hash.",
     { modes: CLUSTERED },
   ),
   "cluster.verify_sample_ratio": setting(

@@ -17,7 +17,7 @@ import { findNonJson } from "./json-check.js";
 import { MACHINE_LIMITS } from "./limits.js";
 import { type Outcome, OutcomeKind } from "./request-cache.js";
 import { StateChecks } from "./state-checks.js";
-import { hashState, mix } from "./state-hash.js";
+import { hashInSteps, mix } from "./state-hash.js";
 import { CommandException, contractError, refusePromise, userCodeError } from "./user-error.js";
 
 export interface AnyDefinition<State extends object>
@@ -36,6 +36,8 @@ export class ApplicationState<State extends object> {
   readonly #checks: StateChecks<State> | undefined;
   /** The hash of `value`; undefined after a command or a read. */
   #hash: number | undefined;
+  /** False if a read has run since the current hash was begun. */
+  #isHashCurrent = false;
 
   private constructor(definition: AnyDefinition<State>, method: string, create: () => State) {
     this.#definition = definition;
@@ -121,18 +123,27 @@ export class ApplicationState<State extends object> {
 
   /** Returns the state for a query, which may change it by mistake. */
   read(): State {
-    this.#hash = undefined;
+    this.invalidateHash();
     return this.#checks?.view() ?? this.value;
   }
 
   /** The application may have changed the state outside `apply`. */
   invalidateHash(): void {
     this.#hash = undefined;
+    this.#isHashCurrent = false;
   }
 
   hash(): number {
-    this.#hash ??= hashApplication(this.#definition, this.value);
-    return this.#hash;
+    return runAtOnce(this.hashInSteps());
+  }
+
+  /** No command may be applied before the last step. */
+  *hashInSteps(): Steps<number> {
+    if (this.#hash !== undefined) return this.#hash;
+    this.#isHashCurrent = true;
+    const hash = yield* hashApplicationInSteps(this.#definition, this.value, false);
+    if (this.#isHashCurrent) this.#hash = hash;
+    return hash;
   }
 
   /**
@@ -189,10 +200,19 @@ export function hashApplication<State extends object>(
   state: State,
   isOrdered = false,
 ): number {
-  const { hash, hasInstances } = hashState(comparedPart(definition, state), isOrdered);
+  return runAtOnce(hashApplicationInSteps(definition, state, isOrdered));
+}
+
+function* hashApplicationInSteps<State extends object>(
+  definition: AnyDefinition<State>,
+  state: State,
+  isOrdered: boolean,
+): Steps<number> {
+  const { hash, hasInstances } = yield* hashInSteps(comparedPart(definition, state), isOrdered);
   if (!hasInstances || definition.digest || !definition.snapshot) return hash;
   // The hash cannot see the private fields of class instances, so also hash the snapshot.
-  return mix(hash, hashState(snapshotOf(definition, state), isOrdered).hash) >>> 0;
+  const ofSnapshot = yield* hashInSteps(snapshotOf(definition, state), isOrdered);
+  return mix(hash, ofSnapshot.hash) >>> 0;
 }
 
 function snapshotOf<State extends object>(definition: AnyDefinition<State>, state: State): unknown {

@@ -2,6 +2,7 @@ import { type LogIndex, toLogIndex } from "../base/index.js";
 import type { Entry } from "../replication/ports/index.js";
 import type { ReplayRange, ReplayResult } from "../replication/ports/state-machine.js";
 import type { AnyDefinition } from "./application-state.js";
+import { runAtOnce } from "./capture/steps.js";
 import type { InitialState } from "./initial-state.js";
 import { MachineState } from "./machine-state.js";
 import type { SnapshotStore } from "./snapshot-store.js";
@@ -44,7 +45,7 @@ export class CheckReplay<State extends object> {
     try {
       for (const entry of entries) state.apply(entry, reportProgress);
       if (state.position.index < this.upTo) return toLogIndex(state.position.index + 1);
-      return { shards: state.digest().shards, isConclusive: this.#isConclusive };
+      return { shards: runAtOnce(state.digest()).shards, isConclusive: this.#isConclusive };
     } catch {
       return undefined;
     }

@@ -191,7 +191,7 @@ function checkDigest(digest: Digest): Digest {
   const shards = Array.from(digest.shards ?? []);
   const isSum = (sum: unknown) => isSafeCount(sum) && sum < 2 ** 48;
   if (shards.length === VERIFY_LIMITS.shards && shards.every(isSum))
-    return { position, shards, resultsShard: digest.resultsShard };
+    return { position, shards, resultsShard: digest.resultsShard, costMs: digest.costMs };
   throw contractError(
     `digest() must return ${VERIFY_LIMITS.shards} shards, each an integer from 0 to 2^48 - 1`,
   );

@@ -126,6 +126,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   #undone: LogIndex | undefined;
   /** When an exception that no trial had predicted last caused a rebuild. */
   #rebuiltAtMs = -Infinity;
+  #digestCostMs = 0;
   #replay: CheckReplay<State> | undefined;
   /** The index of the snapshot from which this process has executed the log. */
   #loadedIndex: number;
@@ -401,10 +402,10 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
   digest(): Awaitable<Digest> {
     if (this.rebuilding) return this.rebuilding.then(() => this.digest());
     const state = this.#validState();
-    const isSmall = !this.#isLarge();
+    if (this.#isLarge()) return this.#barrier.run(() => this.#digestInSteps());
     // The application may have changed an object that it kept from an earlier read.
-    if (isSmall) this.invalidateDigest();
-    if (this.#isUnchecked && isSmall) {
+    this.invalidateDigest();
+    if (this.#isUnchecked) {
       try {
         this.#onSerialized(runAtOnce(state.serializeApplication()).length);
       } catch (error) {
@@ -412,7 +413,29 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
         this.#reportDefect(error as Partial<ReplicationError>);
       }
     }
-    return state.digest();
+    return runAtOnce(state.digest());
+  }
+
+  /** SM-36: the event loop runs between the steps, and commands wait at the barrier. */
+  async #digestInSteps(): Promise<Digest> {
+    const { clock } = this.#deps;
+    if (this.rebuilding) await this.rebuilding;
+    let busyMs = -clock.monotonicMs();
+    let isComputed = false;
+    const digest = await runInSteps(this.#validState().digest(), async () => {
+      isComputed = true;
+      busyMs += clock.monotonicMs();
+      await this.#pause();
+      busyMs -= clock.monotonicMs();
+    });
+    // A cached hash says nothing about the cost of the next one.
+    if (isComputed) this.#digestCostMs = busyMs + clock.monotonicMs();
+    return { ...digest, costMs: this.#digestCostMs };
+  }
+
+  #pause(): Promise<void> {
+    this.#reportProgress();
+    return new Promise((resolve) => this.#deps.timers.soon(resolve));
   }
 
   invalidateDigest(): void {
@@ -574,10 +597,7 @@ export class DefinedStateMachine<State extends object> implements StateMachine {
    * event loop, during which reads are served and commands wait.
    */
   #capture(): Awaitable<MachineImage> {
-    const pause = (): Promise<void> => {
-      this.#reportProgress();
-      return new Promise((resolve) => this.#deps.timers.soon(resolve));
-    };
+    const pause = (): Promise<void> => this.#pause();
     return this.#barrier.run(async () => {
       if (this.rebuilding) await this.rebuilding;
       const state = this.#validState();

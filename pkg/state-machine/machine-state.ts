@@ -183,9 +183,10 @@ export class MachineState<State extends object> {
     return { position: this.#position, body: [length, header, state], stateBytes: state.length };
   }
 
-  digest(): Digest {
+  /** No entry may be applied before the last step. */
+  *digest(): Steps<Digest> {
     const shards = new Array<number>(VERIFY_LIMITS.shards).fill(0);
-    shards[0] = this.application.hash();
+    shards[0] = yield* this.application.hashInSteps();
     shards[RESULTS_SHARD] = (this.#outcomesHash ^ this.#markedHash) >>> 0;
     return { position: this.#position, shards, resultsShard: RESULTS_SHARD };
   }

@@ -1,6 +1,7 @@
 import { types } from "node:util";
 import { crc32 } from "node:zlib";
-import { isObject } from "./capture/containers.js";
+import { type Fields, isObject } from "./capture/containers.js";
+import { runAtOnce, type Steps } from "./capture/steps.js";
 import { isPlainObject } from "./json-check.js";
 
 /**
@@ -18,6 +19,10 @@ const TREE_DEPTH_MAX = 200;
 const SHORT_STRING_CHARS = 48;
 /** A subtree's hash is cached if it took more work than this, so that shared objects cost O(1). */
 const UNCACHED_WORK_MAX = 32;
+const CACHED_SUBTREES_MAX = 50_000;
+const NUMBERS_PER_MAP = 250_000;
+/** The values that one step hashes, which takes a few milliseconds. A step may do twice as much. */
+const WORK_PER_STEP = 10_000;
 
 const TAG = {
   string: 1,
@@ -37,6 +42,7 @@ const TAG = {
 const NUMBER = new Float64Array(1);
 const NUMBER_WORDS = new Int32Array(NUMBER.buffer);
 const TOO_DEEP = Symbol("too deep");
+const TOO_LARGE = Symbol("too large");
 
 export interface StateHash {
   readonly hash: number;
@@ -46,13 +52,18 @@ export interface StateHash {
 
 /** @param isOrdered - also hashes the order of Map entries and Set members, for local comparisons */
 export function hashState(value: unknown, isOrdered = false): StateHash {
+  return runAtOnce(hashInSteps(value, isOrdered));
+}
+
+/** The value must not change before the last step. */
+export function* hashInSteps(value: unknown, isOrdered = false): Steps<StateHash> {
   const hasher = new Hasher(isOrdered ? mix : add);
   let hash: number;
   try {
-    hash = hasher.tree(value);
+    hash = yield* hasher.tree(value);
   } catch (error) {
     if (error !== TOO_DEEP) throw error;
-    hash = hasher.graph(value as object);
+    hash = yield* hasher.graph(value as object);
   }
   return { hash: hash >>> 0, hasInstances: hasher.hasInstances };
 }
@@ -92,13 +103,21 @@ function hashPrimitive(value: unknown): number {
 
 const add = (sum: number, word: number): number => (sum + word) | 0;
 
+/** Hashes a child at once; returns undefined if that would take longer than a step. */
+type Attempt = (child: unknown) => number | undefined;
+
 class Hasher {
   hasInstances = false;
   readonly #subtrees = new Map<object, { readonly hash: number; readonly height: number }>();
   readonly #ancestors: object[] = [];
+  /** The objects that did not fit into a step. Listing many keys is slow, so they are kept. */
+  readonly #large = new Map<object, readonly string[] | undefined>();
   /** The greatest depth reached below the object that is being hashed. */
   #deepest = 0;
   #work = 0;
+  /** The work at which the current attempt gives up. */
+  #attemptEnd = Number.POSITIVE_INFINITY;
+  #stepEnd = WORK_PER_STEP;
   /** Adds a member to the hash of a Map or Set. */
   readonly #combine: typeof add;
 
@@ -106,48 +125,134 @@ class Hasher {
     this.#combine = combine;
   }
 
-  readonly tree = (value: unknown): number => {
-    this.#work += typeof value === "string" ? 1 + (value.length >> 6) : 1;
-    if (!isObject(value)) return hashPrimitive(value);
+  *tree(root: unknown): Steps<number> {
+    return this.#attempt(root) ?? (yield* this.#descend(root as object));
+  }
+
+  /** Generators are several times slower than recursion, so only large objects get one. */
+  readonly #attempt: Attempt = (value) => {
+    if (!isObject(value)) return this.#primitive(value);
+    if (this.#large.has(value) && !this.#subtrees.has(value)) return undefined;
     const depth = this.#ancestors.length;
-    const cached = this.#subtrees.get(value);
-    const reached = depth + (cached?.height ?? 0);
-    // Comparing with the ancestor at half the depth finds a cycle early (Floyd's algorithm).
-    if (reached > TREE_DEPTH_MAX || this.#ancestors[depth >> 1] === value) throw TOO_DEEP;
-    const deepest = Math.max(this.#deepest, reached);
-    const hash = cached?.hash ?? this.#subtree(value, depth);
-    this.#deepest = Math.max(this.#deepest, deepest);
-    return hash;
+    const deepest = this.#deepest;
+    this.#attemptEnd = this.#work + WORK_PER_STEP;
+    try {
+      return this.#tree(value);
+    } catch (error) {
+      if (error !== TOO_LARGE) throw error;
+      for (const ancestor of this.#ancestors.splice(depth))
+        this.#large.getOrInsert(ancestor, undefined);
+      this.#deepest = deepest;
+      return undefined;
+    }
   };
 
-  #subtree(value: object, depth: number): number {
-    const workBefore = this.#work;
-    this.#deepest = depth;
+  #primitive(value: unknown): number {
+    this.#work += typeof value === "string" ? 1 + (value.length >> 6) : 1;
+    return hashPrimitive(value);
+  }
+
+  readonly #tree = (value: unknown): number => {
+    if (this.#work > this.#attemptEnd) throw TOO_LARGE;
+    if (!isObject(value)) return this.#primitive(value);
+    const cached = this.#subtrees.get(value);
+    const deepest = this.#reach(value, cached?.height ?? 0);
+    if (cached !== undefined) {
+      this.#deepest = deepest;
+      return cached.hash;
+    }
+    const workBefore = this.#enter(value);
+    return this.#leave(value, this.#object(value, this.#tree), workBefore, deepest);
+  };
+
+  *#descend(value: object): Steps<number> {
+    const deepest = this.#reach(value, 0);
+    const workBefore = this.#enter(value);
+    const hash = yield* this.#objectInSteps(value, this.#attempt);
+    return this.#leave(value, hash, workBefore, deepest);
+  }
+
+  /** @returns the greatest depth so far, including `height` levels below the value */
+  #reach(value: object, height: number): number {
+    const depth = this.#ancestors.length;
+    this.#work += 1;
+    // Comparing with the ancestor at half the depth finds a cycle early (Floyd's algorithm).
+    if (depth + height > TREE_DEPTH_MAX || this.#ancestors[depth >> 1] === value) throw TOO_DEEP;
+    return Math.max(this.#deepest, depth + height);
+  }
+
+  #enter(value: object): number {
+    this.#deepest = this.#ancestors.length;
     this.#ancestors.push(value);
-    const hash = this.#object(value, this.tree);
+    return this.#work;
+  }
+
+  #leave(value: object, hash: number, workBefore: number, deepest: number): number {
     this.#ancestors.pop();
     if (this.#work - workBefore >= UNCACHED_WORK_MAX) {
-      this.#subtrees.set(value, { hash, height: this.#deepest - depth });
+      if (this.#subtrees.size >= CACHED_SUBTREES_MAX) this.#subtrees.clear();
+      this.#subtrees.set(value, { hash, height: this.#deepest - this.#ancestors.length });
     }
+    this.#deepest = Math.max(this.#deepest, deepest);
     return hash;
+  }
+
+  /** Counts one unit of work. */
+  #isStepOver(): boolean {
+    this.#work += 1;
+    if (this.#work < this.#stepEnd) return false;
+    this.#stepEnd = this.#work + WORK_PER_STEP;
+    return true;
   }
 
   /**
    * Hashes an object graph. Objects are numbered breadth-first and each is hashed once; a reference
    * is hashed as its target's number.
    */
-  graph(root: object): number {
-    const numbers = new Map<object, number>([[root, 0]]);
-    const reference = (child: unknown) =>
-      isObject(child) ? mix(TAG.reference, numbers.get(child) ?? -1) : hashPrimitive(child);
+  *graph(root: object): Steps<number> {
+    const objects = [root];
+    const numbers = new Numbering();
+    numbers.add(root);
+    const reference = (child: unknown): number =>
+      isObject(child) ? mix(TAG.reference, numbers.get(child) ?? -1) : this.#primitive(child);
     let hash = 0;
-    for (const object of numbers.keys()) {
-      for (const child of referencesOf(object)) {
-        if (!numbers.has(child)) numbers.set(child, numbers.size);
+    for (const object of objects) {
+      for (const child of yield* this.#referencesOf(object)) {
+        if (numbers.add(child)) objects.push(child);
+        if (this.#isStepOver()) yield;
       }
-      hash = mix(hash, this.#object(object, reference));
+      hash = mix(hash, yield* this.#objectInSteps(object, reference));
+      if (this.#isStepOver()) yield;
     }
     return hash;
+  }
+
+  /** The objects that `value` refers to, in an order that does not depend on insertion order. */
+  *#referencesOf(value: object): Steps<Iterable<object>> {
+    if (types.isSet(value)) return value.values().filter(isObject);
+    // Each bucket holds a range of ranks, so that no single sort is long.
+    const buckets = new Map<number, { readonly rank: number; readonly pair: unknown[] }[]>();
+    for (const pair of this.#entriesOf(value)) {
+      if (this.#isStepOver()) yield;
+      if (!pair.some(isObject)) continue;
+      const rank = isObject(pair[0]) ? 0 : hashPrimitive(pair[0]);
+      buckets.getOrInsertComputed(rank >> 24, () => []).push({ rank, pair });
+    }
+    const references: object[] = [];
+    for (const [, bucket] of [...buckets].sort(([one], [other]) => one - other)) {
+      for (const { pair } of bucket.sort((one, other) => one.rank - other.rank)) {
+        for (const child of pair) if (isObject(child)) references.push(child);
+        if (this.#isStepOver()) yield;
+      }
+    }
+    return references;
+  }
+
+  #entriesOf(value: object): Iterable<[unknown, unknown]> {
+    if (types.isMap(value) || Array.isArray(value)) return value.entries();
+    if (ArrayBuffer.isView(value)) return [];
+    const keys = this.#large.get(value) ?? Object.keys(value);
+    return keys.values().map((key) => [key, (value as Fields)[key]]);
   }
 
   #object(value: object, hashOf: (child: unknown) => number): number {
@@ -156,7 +261,7 @@ class Hasher {
       for (const item of value) hash = mix(hash, hashOf(item));
       return hash;
     }
-    if (isPlainObject(value)) return mix(TAG.object, sumOfProperties(value, hashOf));
+    if (isPlainObject(value)) return mix(TAG.object, this.#sumOfProperties(value, hashOf));
     let sum = 0;
     if (types.isMap(value)) {
       for (const [key, item] of value) sum = this.#combine(sum, mix(hashOf(key), hashOf(item)));
@@ -166,41 +271,96 @@ class Hasher {
       for (const item of value) sum = this.#combine(sum, hashOf(item));
       return mix(TAG.set, sum);
     }
+    return this.#leaf(value) ?? mix(TAG.instance, this.#sumOfProperties(value, hashOf));
+  }
+
+  #sumOfProperties(value: object, hashOf: (child: unknown) => number): number {
+    const keys = Object.keys(value);
+    if (keys.length > WORK_PER_STEP) this.#large.set(value, keys);
+    let sum = 0;
+    for (const key of keys) {
+      const item = (value as Fields)[key];
+      if (item !== undefined) sum = add(sum, mix(hashString(key), hashOf(item)));
+    }
+    return sum;
+  }
+
+  /** Computes the same hash as `#object`. */
+  *#objectInSteps(value: object, attempt: Attempt): Steps<number> {
+    let sum = 0;
+    if (Array.isArray(value)) {
+      let hash: number = TAG.array;
+      for (const item of value) {
+        hash = mix(hash, attempt(item) ?? (yield* this.#descend(item)));
+        if (this.#isStepOver()) yield;
+      }
+      return hash;
+    }
+    const isPlain = isPlainObject(value);
+    if (!isPlain && types.isMap(value)) {
+      for (const [key, item] of value) {
+        const ofKey = attempt(key) ?? (yield* this.#descend(key as object));
+        const ofItem = attempt(item) ?? (yield* this.#descend(item as object));
+        sum = this.#combine(sum, mix(ofKey, ofItem));
+        if (this.#isStepOver()) yield;
+      }
+      return mix(TAG.map, sum);
+    }
+    if (!isPlain && types.isSet(value)) {
+      for (const item of value) {
+        sum = this.#combine(sum, attempt(item) ?? (yield* this.#descend(item as object)));
+        if (this.#isStepOver()) yield;
+      }
+      return mix(TAG.set, sum);
+    }
+    const ofLeaf = isPlain ? undefined : this.#leaf(value);
+    if (ofLeaf !== undefined) return ofLeaf;
+    for (const key of this.#large.get(value) ?? Object.keys(value)) {
+      const item = (value as Fields)[key];
+      if (item === undefined) continue;
+      sum = add(sum, mix(hashString(key), attempt(item) ?? (yield* this.#descend(item as object))));
+      if (this.#isStepOver()) yield;
+    }
+    return mix(isPlain ? TAG.object : TAG.instance, sum);
+  }
+
+  /** @returns undefined for a class instance */
+  #leaf(value: object): number | undefined {
     if (types.isDate(value)) return mix(TAG.date, hashPrimitive(value.getTime()));
     if (types.isRegExp(value)) return hashString(String(value));
-    this.#work += UNCACHED_WORK_MAX * Number("byteLength" in value);
-    if (types.isAnyArrayBuffer(value)) return mix(TAG.bytes, crc32(new Uint8Array(value)));
-    if (ArrayBuffer.isView(value)) {
-      const bytes = new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
-      return mix(TAG.bytes, crc32(bytes));
-    }
+    if (types.isAnyArrayBuffer(value)) return this.#bytes(new Uint8Array(value));
+    if (ArrayBuffer.isView(value))
+      return this.#bytes(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
     this.hasInstances = true;
-    return mix(TAG.instance, sumOfProperties(value, hashOf));
+    return undefined;
+  }
+
+  #bytes(bytes: Uint8Array): number {
+    this.#work += 8 + (bytes.length >>> 6);
+    return mix(TAG.bytes, crc32(bytes));
   }
 }
 
-function sumOfProperties(value: object, hashOf: (child: unknown) => number): number {
-  let sum = 0;
-  for (const key of Object.keys(value)) {
-    const item = (value as Record<string, unknown>)[key];
-    if (item !== undefined) sum = (sum + mix(hashString(key), hashOf(item))) | 0;
+/** Numbers objects in the order of their addition. */
+class Numbering {
+  /** A Map rehashes all its entries when it grows, so a large one would block for long. */
+  readonly #maps = [new Map<object, number>()];
+  #count = 0;
+
+  get(object: object): number | undefined {
+    for (let at = this.#maps.length - 1; at >= 0; at -= 1) {
+      const number = this.#maps[at]?.get(object);
+      if (number !== undefined) return number;
+    }
+    return undefined;
   }
-  return sum;
-}
 
-/** The objects that `value` refers to, in an order that does not depend on insertion order. */
-function referencesOf(value: object): object[] {
-  if (types.isSet(value)) return [...value].filter(isObject);
-  const children = [...childrenOf(value)].filter((pair) => pair.some(isObject));
-  const rank = (key: unknown) => (isObject(key) ? 0 : hashPrimitive(key));
-  return children
-    .sort(([one], [other]) => rank(one) - rank(other))
-    .flat()
-    .filter(isObject);
-}
-
-function childrenOf(value: object): ReadonlyMap<unknown, unknown> {
-  if (types.isMap(value)) return value;
-  if (Array.isArray(value)) return new Map(value.entries());
-  return new Map(ArrayBuffer.isView(value) ? [] : Object.entries(value));
+  /** @returns false if the object already has a number */
+  add(object: object): boolean {
+    if (this.get(object) !== undefined) return false;
+    if (this.#maps.at(-1)?.size === NUMBERS_PER_MAP) this.#maps.push(new Map());
+    this.#maps.at(-1)?.set(object, this.#count);
+    this.#count += 1;
+    return true;
+  }
 }

@@ -16,6 +16,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   "region-drain": () => import("./region-drain.js"),
   "region-latency": () => import("./region-latency.js"),
   "snapshot-pause": () => import("./snapshot-pause.js"),
+  "verification-pause": () => import("./verification-pause.js"),
   exceptions: () => import("./exceptions.js"),
   wal: () => import("./wal.js"),
   storage: () => import("./storage.js"),

@@ -42,6 +42,8 @@ export interface Digest {
   readonly shards: readonly number[];
   /** A shard that hashes results and no state. Replicas that differ only in it get a warning. */
   readonly resultsShard?: number | undefined;
+  /** How long computing a digest occupies the thread. Periodic verification waits 100 times as long. */
+  readonly costMs?: number | undefined;
 }
 
 /** The size of a state's files before and after `reclaimSpace`. */

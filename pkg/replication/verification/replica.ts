@@ -130,6 +130,8 @@ export class Replica {
   unresolved: Divergence | undefined;
   /** See `Digest.resultsShard`. Known from the first marker on. */
   resultsShard: number | undefined;
+  /** See `Digest.costMs`; as of the last marker. */
+  digestCostMs = 0;
   /** Called with the id of every marker that this node has applied. */
   onMarker: (id: string, index: LogIndex) => void = () => {};
 
@@ -289,6 +291,7 @@ export class Replica {
     let content = false;
     const digest = await this.#digest();
     this.resultsShard = digest?.resultsShard;
+    this.digestCostMs = Number(digest?.costMs) || 0;
     if (this.isOverruled) this.#overruledMarker = index;
     if (awaitsVersion(this.#deps.evidence?.level.current)) this.#unmigratedMarker = index;
     try {

@@ -201,7 +201,7 @@ export class Verification {
       this.#requestSnapshot(nowMs);
       return;
     }
-    this.#nextMs ??= nowMs + this.#deps.intervalMs;
+    this.#nextMs ??= nowMs + this.#intervalMs;
     if (this.#replica.isOverruled) {
       // The member with the state may not have joined yet, and the successor need not verify.
       if (nowMs < this.#nextHandOverMs) return;
@@ -303,6 +303,13 @@ export class Verification {
     });
   }
 
+  /** SM-36: the configured interval, or a longer one that limits the share of time spent on digests. */
+  get #intervalMs(): number {
+    const { costFactor, lengthenedMsMax } = VERIFY_LIMITS;
+    const affordableMs = Math.min(costFactor * this.#replica.digestCostMs, lengthenedMsMax);
+    return Math.max(this.#deps.intervalMs, affordableMs);
+  }
+
   #nameOf(id: NodeId): string {
     return this.#host.nameOf?.(id) ?? id;
   }
@@ -376,7 +383,7 @@ export class Verification {
   }
 
   async #periodic(): Promise<void> {
-    const { clock, intervalMs, logger } = this.#deps;
+    const { clock, logger } = this.#deps;
     const isUrgent = this.#isUrgent;
     this.#isUrgent = false;
     try {
@@ -394,7 +401,8 @@ export class Verification {
         reason,
       });
     }
-    this.#nextMs = clock.monotonicMs() + (this.#isUrgent ? VERIFY_LIMITS.recheckMs : intervalMs);
+    this.#nextMs =
+      clock.monotonicMs() + (this.#isUrgent ? VERIFY_LIMITS.recheckMs : this.#intervalMs);
   }
 
   /** Runs one round, and reports its findings before any repair starts. */

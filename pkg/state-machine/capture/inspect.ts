@@ -58,7 +58,10 @@ export function hasMoreValues(root: object, limit: number): boolean {
   const objects = new Set([root]);
   let count = 0;
   for (const value of objects) {
-    const children = childrenOf(value, kindOf(value));
+    const kind = kindOf(value);
+    // Listing the members of a large collection would itself block the thread.
+    if ((kind === "map" || kind === "set") && (value as Set<unknown>).size > limit) return true;
+    const children = childrenOf(value, kind);
     count += children.length;
     if (count > limit) return true;
     for (const child of children) if (isObject(child)) objects.add(child);

@@ -46,6 +46,9 @@ export const VERIFY_LIMITS = {
    * repairs.
    */
   commandRoundsMax: 4,
+  /** The interval is at least this multiple of a digest's cost, but is not lengthened beyond an hour. */
+  costFactor: 100,
+  lengthenedMsMax: 3_600_000,
   /** Delay before the round that confirms a repair. */
   recheckMs: 1_000,
 } as const;
