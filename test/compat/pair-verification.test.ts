@@ -18,7 +18,9 @@ async function startCorrupt(primaryBuild: "previous" | "current") {
     NORNICDB_CLUSTER_VERIFY_INTERVAL: "1h",
   });
   const nodes = await Promise.all(
-    environments.map((env, at) => builds[at]!.openStateMachine(store, { env }, { logger: silentLogger })),
+    environments.map((env, at) =>
+      builds[at]!.openStateMachine(store, { env }, { logger: silentLogger }),
+    ),
   );
   onTestFinished(async () => void (await Promise.all(nodes.map((node) => node.close()))));
   await Promise.all(nodes.map((node) => node.ready()));
