@@ -94,7 +94,7 @@ export const CUT_TABLES = FILE_TABLES.filter(({ level }) => level === CUTS_LEVEL
 /** The tables that a replica with these totals has. */
 export function fileTablesOf(totals: FileTotals | undefined): FileTable[] {
   if (totals === undefined) return [];
-  return FILE_TABLES.filter(({ level }) => level < CUTS_LEVEL || totals.lastId !== undefined);
+  return FILE_TABLES.filter((one) => totals.lastId !== undefined || !CUT_TABLES.includes(one));
 }
 
 /** An adopted or imported file may have been a replica before. */
