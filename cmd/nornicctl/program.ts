@@ -558,9 +558,10 @@ function addConflictCommands(program: Command, { online }: Actions): void {
     .command("resolve")
     .description("resolves a conflict for all regions")
     .argument("<id>")
-    .option("--keep <side>", "winner, or loser if there is only one")
+    .option("--keep <side>", "winner, loser if there is only one, or the current data")
     .option("--loser <region:number>", "choose this losing version instead")
     .option("--value <json>", "set this value instead; property conflicts only")
+    .option("--entity", "also end the entity's other conflicts, in favour of the same region")
     .action(online(conflictResolve));
 }
 

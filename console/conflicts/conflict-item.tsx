@@ -3,7 +3,7 @@ import { time } from "../ui/format.js";
 import { isMap } from "../values/entities.js";
 import { type Conflict, isReport, propertyOf, type Write } from "./conflict.js";
 import { EntityLink } from "./entity-link.js";
-import { keeping, OTHER_VALUE, type Resolution } from "./resolutions.js";
+import { CURRENT_DATA, keeping, OTHER_VALUE, type Resolution } from "./resolutions.js";
 import { fieldsOf, type Version, Versions } from "./versions.js";
 
 const KINDS: Readonly<Record<string, string>> = {
@@ -26,13 +26,15 @@ function contentOf(conflict: Conflict, { value }: Pick<Write, "value">): Version
 function badgeOf(conflict: Conflict, write: Write) {
   const { winner, current, endedBy } = conflict;
   if (isReport(conflict) || !(conflict.kind in KINDS)) return null;
-  if (endedBy === undefined) return write === winner && <Badge tone="accent">winner</Badge>;
+  if (endedBy === undefined && !conflict.superseded)
+    return write === winner && <Badge tone="accent">winner</Badge>;
   const isCurrent = current && JSON.stringify(current.value) === JSON.stringify(write.value);
   return isCurrent && <Badge tone="good">current</Badge>;
 }
 
 interface ItemProps {
   readonly conflict: Conflict;
+  /** The other conflicts that keeping a version may also end. */
   readonly listed: readonly Conflict[];
   onResolve(how: Resolution): void;
 }
@@ -59,6 +61,11 @@ export function ConflictItem({ conflict, listed, onResolve }: ItemProps) {
         {isResolvable && field.startsWith("property:") && (
           <button type="button" class="small quiet" onClick={() => onResolve(OTHER_VALUE)}>
             Set another value
+          </button>
+        )}
+        {isResolvable && conflict.superseded && !isReport(conflict) && (
+          <button type="button" class="small" onClick={() => onResolve(CURRENT_DATA)}>
+            Keep the current data
           </button>
         )}
         {isResolvable && isReport(conflict) && (

@@ -21,6 +21,8 @@ export interface Conflict {
   readonly kind: string;
   readonly winner: Write;
   readonly losers: readonly Write[];
+  /** A later write has replaced the versions, and has left the conflict open. */
+  readonly superseded?: true;
   readonly endedBy?: Write;
 }
 

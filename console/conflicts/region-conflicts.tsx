@@ -14,6 +14,13 @@ const POLL_MS = 2_000;
 const PAGE_ENTITIES = 25;
 const STATES = { Open: "open", Resolved: "ended" } as const;
 
+interface ConflictPage {
+  readonly conflicts: readonly Conflict[];
+  readonly after?: string;
+  /** A resolution ends only its own conflict. */
+  readonly explicit?: true;
+}
+
 export function RegionConflicts() {
   const [tab, setTab] = useState<keyof typeof STATES>("Open");
   const tabs = <Tabs label="State" names={["Open", "Resolved"]} selected={tab} onSelect={setTab} />;
@@ -29,7 +36,7 @@ function usePage(state: "open" | "ended") {
   const { api } = useSession();
   const cursor = useCursor();
   const path = `admin/conflicts?state=${state}&limit=${PAGE_ENTITIES}${cursor.parameter}`;
-  const load = () => api.get<{ conflicts: readonly Conflict[]; after?: string }>(path);
+  const load = () => api.get<ConflictPage>(path);
   const page = useResource(path, load, POLL_MS);
   const pager = cursor.pager(page.data?.after);
   useLayoutEffect(() => {
@@ -42,7 +49,7 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
   const { api } = useSession();
   const { page, pager } = usePage(state);
   const [dialog, confirm] = useConfirm();
-  const [resolved, setResolved] = useState<Conflict>();
+  const [resolved, setResolved] = useState<Conflict & { readonly changed: boolean | undefined }>();
   const onResolve = (conflict: Conflict, { title, body, choice }: Resolution) =>
     confirm({
       title,
@@ -54,10 +61,13 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
       ),
       verb: "Resolve",
       action: async (form) => {
-        await api
-          .post(`admin/conflicts/${encodeURIComponent(conflict.id)}/resolve`, choice(form))
+        const { changed } = await api
+          .post<{ changed?: boolean }>(
+            `admin/conflicts/${encodeURIComponent(conflict.id)}/resolve`,
+            choice(form),
+          )
           .finally(page.reload);
-        setResolved(conflict);
+        setResolved({ ...conflict, changed });
       },
     });
   return (
@@ -65,10 +75,11 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
       {resolved && (
         <Notice tone="good">
           {isReport(resolved) ? "Marked as reviewed" : "Resolved"} <code>{resolved.id}</code>
+          {resolved.changed === false && ". The data is unchanged."}
         </Notice>
       )}
       <Loaded resource={page}>
-        {({ conflicts }) => (
+        {({ conflicts, explicit }) => (
           <>
             {conflicts.length === 0 && (
               <Empty
@@ -85,7 +96,7 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
               <ConflictItem
                 key={conflict.id}
                 conflict={conflict}
-                listed={conflicts}
+                listed={explicit ? [] : conflicts}
                 onResolve={(how) => onResolve(conflict, how)}
               />
             ))}

@@ -25,7 +25,7 @@ function effectOf(conflict: Conflict, { value }: Write): string {
   return `${subject} is kept: ${literal(value)}${ends}`;
 }
 
-/** @param open - the listed conflicts; those of one entity are on one page */
+/** @param open - the listed conflicts that a resolution may cover; an entity's are on one page */
 export function keeping(conflict: Conflict, write: Write, open: readonly Conflict[]): Resolution {
   const { origin, seq, value } = write;
   const { key, field, kind } = conflict;
@@ -39,6 +39,12 @@ export function keeping(conflict: Conflict, write: Write, open: readonly Conflic
     choice: () => (write === conflict.winner ? { keep: "winner" } : { keep: "loser", origin, seq }),
   };
 }
+
+export const CURRENT_DATA: Resolution = {
+  title: "Keep the current data?",
+  body: <p>The conflict ends, and the data stays as it is now.</p>,
+  choice: () => ({ keep: "current" }),
+};
 
 export const OTHER_VALUE: Resolution = {
   title: "Set another value",
@@ -54,7 +60,7 @@ export const OTHER_VALUE: Resolution = {
 const invalidValue = (detail: string, hint: string) =>
   new ApiError({ code: "INVALID", title: "Invalid value", detail, hint, outcome: "not_applied" });
 
-/** The server accepts no type tags in a resolution, and an untagged number would be rounded. */
+/** The field takes plain JSON, in which a large number would be rounded. */
 function parseValue(text: string): Json {
   let value: Json;
   try {
@@ -67,8 +73,8 @@ function parseValue(text: string): Json {
   }
   if (!hasTag(value)) return value;
   throw invalidValue(
-    "A resolution cannot hold a date, an integer beyond 2^53 or a float such as 1.0.",
-    "SET the property in the Query view; that also ends the conflict.",
+    "This field cannot hold a date, an integer beyond 2^53 or a float such as 1.0.",
+    "SET the property in the Query view. If the conflict stays open, keep the current data.",
   );
 }
 

@@ -219,10 +219,11 @@ const TABLE = {
     ...CONFLICTS,
     args: {
       id: string,
-      keep: { enum: ["winner", "loser"] },
+      keep: { enum: ["winner", "loser", "current"] },
       origin: string,
       seq: { ...integer, minimum: 1 },
       value: {},
+      entity: boolean,
     },
     routes: ["POST /admin/conflicts/:id/resolve"],
     takesRequestId: true,

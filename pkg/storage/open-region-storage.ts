@@ -9,6 +9,7 @@ import type { Region } from "./crdt/codec/region-record.js";
 import type { Conflict } from "./crdt/conflicts/conflict.js";
 import type { Image, Resolver } from "./crdt/conflicts/conflict-resolver.js";
 import type { ConflictNotifications } from "./crdt/conflicts/notifications.js";
+import type { Choice } from "./crdt/conflicts/resolve-conflict.js";
 import { REGION_RULES, type RegionRules } from "./crdt/merge/rules.js";
 import type { WriterRegionLog } from "./crdt/store/region-log.js";
 import { regionModel } from "./crdt/store/region-model.js";
@@ -36,6 +37,8 @@ export interface ConflictReads {
   endedConflicts(after: string, limit: number): Awaitable<ConflictPage<EndedConflict>>;
   /** @internal */
   deletedNode(id: string): Awaitable<Image | undefined>;
+  /** @internal Whether the resolution would change the data. It fails as the command would. */
+  previewResolution(id: string, choice: Choice, level: number): Awaitable<boolean>;
   /**
    * Returns the conflict notifications whose sequence number is above `after`. Only conflicts seen
    * by this node since the file was opened are covered.
@@ -138,6 +141,11 @@ export class SingleThreadRegion
     return this.latest().deletedNode(id);
   }
 
+  /** @internal */
+  previewResolution(id: string, choice: Choice, level: number): boolean {
+    return this.latest().previewResolution(id, choice, level);
+  }
+
   conflictNews(after: number): ConflictNotifications {
     return this.rules.conflictNews(after);
   }
@@ -160,6 +168,10 @@ class WorkerRegion extends WorkerStorage implements RegionStorage {
 
   deletedNode(id: string): Promise<Image | undefined> {
     return this.scan("deletedNode", id);
+  }
+
+  previewResolution(id: string, choice: Choice, level: number): Promise<boolean> {
+    return this.scan("previewResolution", id, choice, level);
   }
 
   conflictNews(after: number): Promise<ConflictNotifications> {

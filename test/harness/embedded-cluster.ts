@@ -41,6 +41,28 @@ export async function clusterEnvironments(
   }));
 }
 
+/** The same for regions of one node each, which has the name of its region. */
+export async function regionEnvironments(
+  regions: readonly string[],
+  settings: Environment = {},
+): Promise<readonly Environment[]> {
+  const home = mkdtempSync(path.join(tmpdir(), "embedded-"));
+  onTestFinished(() => rmSync(home, { recursive: true, force: true, maxRetries: 5 }));
+  const addresses = await loopbackAddresses(regions);
+  const members = Object.fromEntries(regions.map((id) => [id, [id]]));
+  const topology = {
+    mode: "multi_region",
+    voters: regions,
+    members: regions,
+    regions: members,
+  } as const;
+  return regions.map((id) => ({
+    ...nodeEnvironment(topology, id, path.join(home, id), (one) => addresses.get(one) as string),
+    NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
+    ...settings,
+  }));
+}
+
 export interface LogLine extends LogFields {
   readonly event: string;
   readonly message: string;

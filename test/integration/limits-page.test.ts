@@ -197,6 +197,11 @@ const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
     ["members of a Raft cluster", count(MEMBERS_MAX), "the change is refused"],
     ["remote regions", count(region.othersMax), "invalid configuration"],
     ["ended conflicts listed", count(region.closedConflictsMax), "the oldest is dropped"],
+    [
+      "open conflicts of one entity whose versions are superseded",
+      `${count(region.retainedConflictsMax)}, or ${count(region.retainedCharsMax)} characters`,
+      "a write that supersedes another fails with `CONFLICT`",
+    ],
   ],
 };
 

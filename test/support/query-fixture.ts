@@ -125,6 +125,7 @@ export async function openQueryFixture({
     committed: (at) => storage.committed(at),
     findRequest: (requestId) => storage.findRequest(requestId),
     write,
+    conflicts: service.conflicts,
     beginUsers: (actor, options) => service.beginUsers(actor, options),
     ...overrides,
   });

@@ -9,6 +9,8 @@ const CURRENT = /\b(?:ATTEMPTS_LEVEL|CHECKSUMS_LEVEL|GUARD_DIRECTORY_LEVEL|LEVEL
 
 const MAY_COMPARE: readonly RegExp[] = [
   /\/migrations\//,
+  // `explicitResolutions` is above the floor.
+  /^pkg\/database\/service\/conflict-actions\.ts$/,
   // `keptFloats` is above the floor.
   /^pkg\/database\/service\/kept-types-mark\.ts$/,
   // Replay: a log holds commands that the rules of their level applied or refused.

@@ -64,13 +64,14 @@ export async function conflictShow(client: Client, id: string): Promise<CommandR
   const body = await client.admin("show conflict", { id });
   if (typeof body.id !== "string") throw unexpected(client, "/admin/conflicts");
   const { how, endedBy } = body;
+  const open = body.superseded ? "open; a later write has replaced these versions" : "open";
   const fields = [
     ["id", show(body.id)],
     ["entity", entityText(body)],
     ["field", show(body.field)],
     ["kind", show(body.kind)],
     ...(body.current === undefined ? [] : [["current", valueText(object(body.current))]]),
-    ["state", how === undefined ? "open" : `${show(how)} by ${writeId(object(endedBy))}`],
+    ["state", how === undefined ? open : `${show(how)} by ${writeId(object(endedBy))}`],
   ];
   const versions = [
     ["", "by", "clock", "value"],
@@ -94,6 +95,7 @@ export interface ResolveOptions {
   readonly keep?: string | undefined;
   readonly loser?: string | undefined;
   readonly value?: string | undefined;
+  readonly entity?: boolean | undefined;
 }
 
 /** The resolution causally follows all conflicting writes, so it wins in every region. */
@@ -102,15 +104,23 @@ export async function conflictResolve(
   id: string,
   options: ResolveOptions,
 ): Promise<CommandResult> {
-  const body = await client.admin("resolve conflict", { id, ...choiceOf(options) });
-  return responseResult(client, body, `resolved at index ${show(object(body.receipt).index)}\n`);
+  const scope = options.entity ? { entity: true } : {};
+  const body = await client.admin("resolve conflict", { id, ...choiceOf(options), ...scope });
+  const effect = body.changed === false ? `; the data is unchanged${adviceFor(id)}` : "";
+  const text = `resolved at index ${show(object(body.receipt).index)}${effect}\n`;
+  return responseResult(client, body, text);
+}
+
+function adviceFor(id: string): string {
+  const hasNoSide = /\/(?:merge|consumed(?::.*)?)\/[^/]+$/s.test(id);
+  return hasNoSide ? ": both writes took effect, so correct it yourself if necessary" : "";
 }
 
 function choiceOf({ keep, loser, value }: ResolveOptions): Json {
   const given = [keep, loser, value].filter((one) => one !== undefined).length;
   if (given !== 1)
     throw invalidChoice(
-      "specify exactly one of --keep winner, --keep loser, --loser REGION:NUMBER or --value JSON",
+      "specify exactly one of --keep winner, --keep loser, --keep current, --loser REGION:NUMBER or --value JSON",
     );
   if (loser !== undefined) {
     const [, origin, seq] = /^(.+):(\d{1,15})$/.exec(loser) ?? [];
@@ -119,9 +129,9 @@ function choiceOf({ keep, loser, value }: ResolveOptions): Json {
     return { keep: "loser", origin, seq: Number(seq) };
   }
   if (keep !== undefined) {
-    if (keep !== "winner" && keep !== "loser")
+    if (!["winner", "loser", "current"].includes(keep))
       throw invalidChoice(
-        `${sh`--keep ${keep}`}: expected winner or loser; to choose one of several losers use --loser REGION:NUMBER`,
+        `${sh`--keep ${keep}`}: expected winner, loser or current; to choose one of several losers use --loser REGION:NUMBER`,
       );
     return { keep };
   }

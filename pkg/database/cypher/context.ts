@@ -69,6 +69,7 @@ export interface NestedStatement {
   readonly changesSchema: boolean;
   readonly listsTransactions: boolean;
   readonly listsUsers: boolean;
+  readonly listsConflicts: boolean;
   readonly describesServer: boolean;
   start(context: QueryContext): {
     readonly row: readonly Value[];
@@ -128,6 +129,10 @@ export interface Catalog {
   readonly transactions?: () => readonly CatalogRow[];
   /** Terminates a transaction, and returns its row of `TERMINATE TRANSACTIONS`. */
   readonly terminate?: (id: string) => CatalogRow;
+  /** The open conflicts between regions. */
+  readonly conflicts?: () => readonly CatalogRow[];
+  /** Adds a resolution to the transaction. @returns whether it changes the data */
+  readonly resolveConflict?: (id: string, choice: ValueMap) => boolean;
 }
 
 export interface ProcedureField {

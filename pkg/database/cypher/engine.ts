@@ -125,6 +125,10 @@ export class PreparedQuery {
   readonly describesServer: boolean;
   /** Whether it needs `Catalog.users` or `Catalog.roles`. */
   readonly listsUsers: boolean;
+  /** Whether it needs `Catalog.conflicts`. */
+  readonly listsConflicts: boolean;
+  /** Whether it needs `Catalog.resolveConflict`. */
+  readonly resolvesConflict: boolean;
   /** Set for a command about users, which the caller executes instead of the engine. */
   readonly userCommand: UserCommand | undefined;
   /** The database that its USE clause selects. */
@@ -187,6 +191,17 @@ export class PreparedQuery {
     this.listsTransactions = query !== undefined && listsTransactions(query);
     this.describesServer = /\b(?:show|call)\b/i.test(text) && describesServer(binder, query);
     this.listsUsers = /\bshow\b/i.test(text) && listsUsers(query);
+    this.listsConflicts =
+      /\bshow\b/i.test(text) &&
+      contains(logical, (step) => step.op === "show" && step.target === "CONFLICTS");
+    this.resolvesConflict =
+      this.describesServer &&
+      contains(
+        logical,
+        (step) =>
+          step.op === "procedure" &&
+          binder.procedures.get(String(step.name).toLowerCase())?.resolvesConflict === true,
+      );
     this.userCommand = statement.userCommand;
     this.database = statement.database;
     this.#binder = binder;

@@ -14,6 +14,8 @@ export interface Procedure {
   readonly commitsBatches?: boolean;
   /** It reads entities only through the graph, so those in its arguments need not be loaded. */
   readonly takesHandles?: boolean;
+  /** It needs `Catalog.resolveConflict`. */
+  readonly resolvesConflict?: boolean;
   /** It reads no graph, so the database `system` can run it. */
   readonly worksOnSystem?: boolean;
   /**

@@ -46,7 +46,8 @@ async function contextOf(storage: Reader, conflict: Conflict): Promise<Context> 
     const otherKey = key.slice(0, 2) + Object(winner.value).id;
     return { entity, other: await summarize(storage, otherKey, await read(storage, otherKey)) };
   }
-  if (stored === null || !("how" in conflict || field.startsWith("consumed"))) return { entity };
+  const isOutdated = "how" in conflict || conflict.superseded || field.startsWith("consumed");
+  if (stored === null || !isOutdated) return { entity };
   const current = { value: stored && fieldValue(field, stored) };
   return JSON.stringify(current).length > CURRENT_CHARS_MAX ? { entity } : { entity, current };
 }

@@ -48,6 +48,7 @@ import { ChangeFeed } from "./change-feed.js";
 import { checkChangeMemory, checkChangeSize } from "./change-size.js";
 import { conflictActions } from "./conflict-actions.js";
 import { ConflictMetrics } from "./conflict-metrics.js";
+import { ConflictStatements } from "./conflict-statements.js";
 import { type KeptTypes, KeptTypesMark } from "./kept-types-mark.js";
 import { normalizeOperations } from "./normalize-operations.js";
 import { refusingArchived, toRequestId } from "./request-id.js";
@@ -105,6 +106,7 @@ class NodeService extends NodeAdminService implements Service {
   readonly #feed: ChangeFeed;
   readonly #conflictMetrics: ConflictMetrics | undefined;
   readonly #adminActions: AdminActions;
+  readonly conflicts: ConflictStatements;
   readonly #floor: FloorGate;
   readonly #readLevel: ReadLevel;
   /** True in an active-active region with a memory budget. */
@@ -126,6 +128,8 @@ class NodeService extends NodeAdminService implements Service {
     this.#adminActions = hasConflicts(storage)
       ? conflictActions(storage, replicator, () => this.#passBarrier())
       : {};
+    const regional = hasConflicts(storage) ? storage : undefined;
+    this.conflicts = new ConflictStatements({ storage: regional, replicator, service: this });
     this.#budgetsHistory = hasConflicts(storage) && this.memory !== undefined;
     this.#floor = new FloorGate({ ...deps, format: () => storage.format?.() });
     deps.transactions?.registry.onSignal(auditSignals(this.audit));

@@ -40,13 +40,14 @@ export {
 } from "../../admin/memory/request-memory.js";
 export { Reservation } from "../../admin/memory/reservation.js";
 export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";
-export type { MemberCalls } from "../../replication/index.js";
+export type { Bookmark, MemberCalls } from "../../replication/index.js";
 export {
   type ErrorCode,
   type Health,
   type Receipt,
   ReplicationError,
 } from "../../replication/index.js";
+export type { Conflict } from "../../storage/crdt/conflicts/conflict.js";
 export type {
   Change,
   GraphEdge,
@@ -58,6 +59,7 @@ export type {
 } from "../../storage/index.js";
 export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../storage/index.js";
 export { isReadOnlyRequest } from "./access-mode.js";
+export type { PendingResolution } from "./conflict-statements.js";
 export { createService } from "./create-service.js";
 export { type FindRequest, findOutcome, refusingArchived } from "./request-id.js";
 export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.js";

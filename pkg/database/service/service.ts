@@ -17,6 +17,7 @@ import type {
   RowCommand,
 } from "../../storage/index.js";
 import type { SessionClient } from "../txn/index.js";
+import type { ConflictStatements } from "./conflict-statements.js";
 import type { ChangeEncoding, EncodedBatch } from "./shared-batches.js";
 import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
 
@@ -136,6 +137,8 @@ export interface Service extends AdminService {
   beginUsers(actor: Principal | undefined, options?: UserTransactionOptions): UserTransaction;
   /** Starts to apply user changes from other nodes to open connections. Call once. */
   watchUsers(): void;
+
+  readonly conflicts: Pick<ConflictStatements, "list" | "prepare">;
 
   getNode(id: string, options?: ReadOptions): Promise<ReadResult<GraphNode | undefined>>;
   getEdge(id: string, options?: ReadOptions): Promise<ReadResult<GraphEdge | undefined>>;

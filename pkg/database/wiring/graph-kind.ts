@@ -38,8 +38,8 @@ export const GRAPH_KIND = {
   regionDeps: (machine) => ({
     conflictStore: listsConflicts(machine) ? machine : undefined,
     async encodeResolution(id, choice) {
-      const { encodeRegionOperation } = await import("../../storage/crdt/codec/region-commands.js");
-      return encodeRegionOperation({ op: "resolve", id, choice });
+      const { encodeResolution } = await import("../../storage/crdt/codec/region-commands.js");
+      return encodeResolution(id, choice, (await machine.format?.())?.level ?? 0);
     },
   }),
   openAdminService: async (deps) => (await import("./admin-service.js")).openService(deps),

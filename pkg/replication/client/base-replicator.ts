@@ -92,7 +92,7 @@ export abstract class BaseReplicator<M extends Mode> extends ReplicatorClient {
   /** @throws ReplicationError `NOT_FOUND`, except in active-active regions */
   async resolveConflict(
     id: string,
-    _choice: ConflictChoice | { readonly keep: "loser" },
+    _choice: ConflictChoice | { readonly keep: "loser"; readonly entity?: boolean | undefined },
     _options?: ResolveConflictOptions,
   ): Promise<Receipt> {
     const message = `there is no conflict "${id}": only active-active regions have conflicts`;

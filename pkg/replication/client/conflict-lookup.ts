@@ -40,6 +40,18 @@ export function isUnnamedLoser(choice: object): boolean {
 }
 
 /**
+ * The part of a choice that extends it to the whole entity.
+ * @throws ReplicationError `INVALID`
+ */
+export function scopeOf(choice: object): { readonly entity?: true } {
+  const { entity = false, keep } = Object(choice);
+  if (entity === false) return {};
+  if (entity === true && keep !== undefined) return { entity };
+  const problem = entity === true ? "cannot be combined with a value" : "must be true or false";
+  throw new ReplicationError("INVALID", `entity ${problem}`, { field: "entity" });
+}
+
+/**
  * Completes the choice `{ keep: "loser" }`. An ended conflict is found too, so that a retry under a
  * request id sends the same command.
  * @throws ReplicationError `NOT_FOUND`; `INVALID` if the conflict has several losers

@@ -23,16 +23,27 @@ export interface RegionConflict {
   readonly field: string;
   /** The type of conflict, such as `value` or `update_delete`. */
   readonly kind: string;
-  /** The winning write, whose value reads return. */
+  /** The winning write, whose value reads return unless the conflict is `superseded`. */
   readonly winner: ConflictSide;
   readonly losers: readonly ConflictSide[];
+  /** A later write has replaced these versions, and under `manual` has left the conflict open. */
+  readonly superseded?: true | undefined;
   /** How the conflict ended; undefined while it is open. */
   readonly how?: "overwritten" | "resolved";
 }
 
+/**
+ * `current` ends the conflict and leaves the data as it is. With `entity`, the choice also ends the
+ * entity's other conflicts, each in favour of the same region.
+ */
 export type ConflictChoice =
-  | { readonly keep: "winner" }
-  | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
+  | { readonly keep: "winner" | "current"; readonly entity?: boolean | undefined }
+  | {
+      readonly keep: "loser";
+      readonly origin: string;
+      readonly seq: number;
+      readonly entity?: boolean | undefined;
+    }
   /** Replaces the conflicting values with a new one. Valid only for a conflict on a property. */
   | { readonly value: JsonValue };
 

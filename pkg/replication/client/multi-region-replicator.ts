@@ -12,7 +12,7 @@ import type {
 } from "../region-results.js";
 import type { Receipt } from "../replicator.js";
 import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
-import { isUnnamedLoser, keepSoleLoser } from "./conflict-lookup.js";
+import { isUnnamedLoser, keepSoleLoser, scopeOf } from "./conflict-lookup.js";
 import type {
   ConflictChoice,
   ConflictPageOptions,
@@ -152,11 +152,11 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
 
   /**
    * Resolves an open conflict with a write, which reaches the other regions like any other. A sole
-   * loser needs no `origin` and `seq`.
+   * loser needs no `origin` and `seq`. The receipt's `result.changed` is false if the data is unchanged.
    */
   override async resolveConflict(
     id: string,
-    choice: ConflictChoice | { readonly keep: "loser" },
+    choice: ConflictChoice | { readonly keep: "loser"; readonly entity?: boolean | undefined },
     options: ResolveConflictOptions = {},
   ): Promise<Receipt> {
     if (typeof id !== "string" || id === "") throw invalid("id", "must be the id of a conflict");
@@ -164,7 +164,7 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
     const { conflictStore: store, encodeResolution } = this.#deps;
     const isUnnamed = store !== undefined && isUnnamedLoser(choice);
     const complete = isUnnamed ? await keepSoleLoser(this, store, id) : checkChoice(choice);
-    const command = await encodeResolution(id, complete);
+    const command = await encodeResolution(id, { ...complete, ...scopeOf(choice) });
     return this.apply(command, options);
   }
 }
@@ -175,14 +175,14 @@ export class MultiRegionReplicator extends RaftGroupReplicator<"multi_region"> {
  */
 function checkChoice(choice: object): ConflictChoice {
   const { keep, origin, seq, value } = Object(choice);
-  if (keep === "winner") return { keep };
+  if (keep === "winner" || keep === "current") return { keep };
   if (keep === "loser" && typeof origin === "string" && Number.isInteger(seq)) {
     return { keep, origin, seq };
   }
   if (keep === undefined && value !== undefined) return { value };
   throw invalid(
     "choice",
-    'must be { keep: "winner" }, { keep: "loser" }, { keep: "loser", origin, seq } or { value }',
+    'must be { keep: "winner" }, { keep: "current" }, { keep: "loser" }, { keep: "loser", origin, seq } or { value }',
   );
 }
 

@@ -83,6 +83,11 @@ export const FEATURE_LEVELS = {
   preconditionClaims: 14,
   /** In a command marked `keepsFloats`, an integer that equals the stored float keeps that type. */
   keptFloats: 15,
+  /**
+   * Under `manual`, only its own resolution ends a conflict. A resolution may keep the current data,
+   * cover a whole entity or assign a tagged value, and reports whether it changed the data.
+   */
+  explicitResolutions: 15,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

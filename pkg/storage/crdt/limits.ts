@@ -3,6 +3,9 @@ export const REGION_LIMITS = {
   othersMax: 15,
   /** Maximum number of resolved conflicts that are retained for listing. */
   closedConflictsMax: 1_000,
+  /** A write is refused if it supersedes a conflict of an entity that retains this many, or characters. */
+  retainedConflictsMax: 1_000,
+  retainedCharsMax: 4 * 1024 * 1024,
   /** Maximum number of entities that one tombstone GC command scans. */
   forgetMax: 500,
   /** Maximum number of changes from other regions that one log entry may carry. */

@@ -61,6 +61,8 @@ const handlers = {
   conflict: (id: string) => regionReader().conflict(id),
   endedConflicts: (after: string, limit: number) => regionReader().endedConflicts(after, limit),
   deletedNode: (id: string) => regionReader().deletedNode(id),
+  previewResolution: (...args: Parameters<RegionFileReader["previewResolution"]>) =>
+    regionReader().previewResolution(...args),
   recompute: (read?: Int32Array) =>
     opened().transaction((): readonly [Digest, Digest] => {
       const state = readState(opened()) as EngineState;

@@ -71,6 +71,7 @@ it("format level 9 pins claims, their conflicts and their resolution", () => {
 it("format level 14 pins the claims of preconditions", () => {
   const regions = openRegions(2, "manual");
   const [eu, us] = regions as [Region, Region];
+  for (const region of regions) region.store.rules.level = 14;
   eu.execute({ operations: ["a", "b", "c"].map((id) => ({ op: "put_node", id })) });
   exchange(regions, true);
   for (const region of regions) {

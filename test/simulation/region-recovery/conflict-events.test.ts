@@ -26,7 +26,7 @@ async function disagree(lab: Deployment, ids: readonly string[]): Promise<void> 
 }
 
 test("MR-74 every node reports once that a conflict opened, and that a later write ended it", async () => {
-  await using lab = await Deployment.open([EU, US], { strategy: "manual" }, 2);
+  await using lab = await Deployment.open([EU, US], { strategy: "last_write_wins" }, 2);
   const all = lab.nodes.map(listen);
   const others: string[] = [];
   lab.eu.client.onEvent(({ kind }) => others.push(kind));

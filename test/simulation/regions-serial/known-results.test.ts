@@ -264,7 +264,7 @@ it.each<[string, (x: number, y: number) => Write]>([
   ["patch", (x, y) => ({ op: "patch_node", id: "a", properties: { x, y } })],
   ["put", (x, y) => ({ op: "put_node", id: "a", properties: { x, y } })],
 ])("MR-59 values of one %s win, lose and are restored together", (_, assign) => {
-  const { us, race } = open("manual");
+  const { us, race } = open();
   const { facts, open: conflicts } = race([assign(1, 2)], [assign(2, 1)]);
   const [x, y] = conflicts as [Conflict, Conflict];
   expect(facts).toMatchObject({ "a x": "a=2", "a y": "a=1" });
@@ -283,6 +283,16 @@ it("MR-59 under manual, neither an update nor another resolution ends a deletion
   const [life, x] = race([`${A} SET a.x = 5`, `${A} DETACH DELETE a`], [`${A} SET a.x = 6`]).open;
   eu.resolve(x as Conflict, "us");
   expect(race([`${A} SET a.y = 2`]).open.map(({ id }) => id)).toEqual([life?.id]);
+});
+
+it("MR-78 under manual, an update of an entity with a deletion conflict conflicts with another deletion", () => {
+  const { us, race } = open("manual");
+  const [first] = race([`${A} DETACH DELETE a`], [`${A} SET a.x = 6`]).open;
+  race([`${A} SET a.y = 7`]);
+  us.resolve(first as Conflict, "us");
+  expect(race().facts).toMatchObject({ "a y": "a=7" });
+  race([`${A} DETACH DELETE a`], [`${A} SET a.x = 8`]);
+  expect(race([`${A} SET a.x = 9`], [`${A} DETACH DELETE a`]).fields).toEqual(["life", "life"]);
 });
 
 it.each(["eu", "us"] as const)(

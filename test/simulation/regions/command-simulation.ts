@@ -1,6 +1,6 @@
 import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
 import { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
 import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
 import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
 import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
@@ -11,6 +11,7 @@ import { includes } from "../../../pkg/storage/crdt/merge/version-vector.js";
 import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
 import { Entries } from "../../contract/index.js";
 import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { endedUnnamed, unlistedPairs } from "./manual-invariant.js";
 import { MemoryRegion } from "./memory-region.js";
 import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
 import { NODE_IDS, randomOperations } from "./random-operations.js";
@@ -31,17 +32,22 @@ export interface CommandOptions {
   readonly hasSchema?: boolean | undefined;
   /** Regions begin at format level 7, and reach level 8 one by one. */
   readonly hasIntents?: boolean | undefined;
+  /** Regions begin at the first of these format levels, from 14, and reach the last one by one. */
+  readonly levels?: readonly [first: number, last: number] | undefined;
+  /** Checks that only its own resolution ends a conflict. */
+  readonly checksManual?: boolean | undefined;
   readonly rules?: Partial<RegionRules> | undefined;
 }
 
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 
 /** A single-node region, with every change that it made. */
-interface SimRegion {
+export interface SimRegion {
   readonly id: RegionId;
   readonly machine: MemoryRegion;
   readonly entries: Entries;
   readonly changes: string[];
+  readonly log: { readonly entry: Entry; readonly result: ApplyResult }[];
   skewMs: number;
   /** It needs changes that were dropped, so it is excluded from convergence. */
   isGone: boolean;
@@ -67,6 +73,8 @@ export class CommandSimulation {
   readonly #rules: RegionRules;
   readonly #regions: SimRegion[] = [];
   readonly #found: string[] = [];
+  /** The ids of the conflicts that each resolution named, by the dot of its change. */
+  readonly #named = new Map<string, readonly string[]>();
   /** The configured regions, including a new one once it is announced. */
   #names: readonly RegionId[];
   #nowMs = START_MS;
@@ -81,17 +89,23 @@ export class CommandSimulation {
     ]);
     for (const id of this.#names) {
       const machine = new MemoryRegion(this.#rules, options.resolver);
-      const region = { id, machine, entries: new Entries(), changes: [], skewMs: 0, isGone: false };
+      const entries = new Entries();
+      const region = { id, machine, entries, changes: [], log: [], skewMs: 0, isGone: false };
       this.#regions.push(region);
       this.#configure(region);
       if (options.hasSchema) this.#raise(region, 2);
       if (options.hasIntents) this.#raise(region, 7);
+      if (options.levels) this.#raise(region, options.levels[0]);
     }
+  }
+
+  get regions(): readonly SimRegion[] {
+    return this.#regions;
   }
 
   /** @returns the violations found */
   run(): readonly string[] {
-    const { steps } = this.#options;
+    const { steps, levels } = this.#options;
     const admitsAt = this.#random.chance(1, 3) ? this.#random.below(steps) : -1;
     for (let step = 0; step < steps; step += 1) {
       if (step === admitsAt) this.#announceRegion();
@@ -100,6 +114,8 @@ export class CommandSimulation {
       if (this.#options.hasSchema) this.#schemaStep();
       if (this.#options.hasIntents && this.#random.chance(1, 10))
         this.#raise(this.#random.pick(this.#regions), 8);
+      if (levels && levels[0] < levels[1] && this.#random.chance(1, 20))
+        this.#raise(this.#random.pick(this.#regions), levels[1]);
     }
     this.#end();
     return [...this.#found, ...this.#differences()];
@@ -120,6 +136,7 @@ export class CommandSimulation {
     else if (kind < 32) this.#increment(region);
     else if (kind < 34) this.#resolve(region);
     else if (kind < 37) this.#collectTombstones(region);
+    else if (kind < 38 && this.#options.levels && random.chance(7, 8)) this.#exchange();
     else if (kind < 38) this.#giveUp(region);
     else if (kind < 39) this.#readmit(region, random.pick(this.#regions));
     else region.skewMs = random.pick([0, 700, -3_600_000, 3_600_000]);
@@ -143,7 +160,33 @@ export class CommandSimulation {
   }
 
   #raise(region: SimRegion, level: number): void {
-    region.machine.apply([region.entries.level(level)]);
+    this.#apply(region, region.entries.level(level));
+  }
+
+  #apply(region: SimRegion, entry: Entry): ApplyResult {
+    const result = region.machine.apply([entry])[0] as ApplyResult;
+    region.log.push({ entry, result });
+    return result;
+  }
+
+  /**
+   * Runs a command that originates in the region.
+   * @param named - the conflicts that it ends if it succeeds
+   */
+  #runLocal(region: SimRegion, run: () => ApplyResult, named: readonly string[] = []): ApplyResult {
+    if (!this.#options.checksManual) return run();
+    const before = region.machine.conflicts();
+    const result = run();
+    const ended = result.ok ? named : [];
+    if (ended.length > 0) this.#named.set(`${region.id}:${this.#have(region, region.id)}`, ended);
+    const after = region.machine.conflicts();
+    for (const id of endedUnnamed(before, after, ended))
+      this.#found.push(`${region.id} ended ${id} without a resolution`);
+    for (const { id, kind, superseded } of after) {
+      if (superseded) this.#count(`superseded ${kind}`);
+      if (ended.includes(id)) this.#found.push(`${region.id} lists ${id} after its resolution`);
+    }
+    return result;
   }
 
   #writeUnderSchema(region: SimRegion): void {
@@ -189,7 +232,8 @@ export class CommandSimulation {
     const from = this.#random.pick(whole);
     const machine = from.machine.copy();
     const entries = new Entries(machine.applied);
-    const region = { id: NEW, machine, entries, changes: [], skewMs: 0, isGone: false };
+    const log = [...from.log];
+    const region = { id: NEW, machine, entries, changes: [], log, skewMs: 0, isGone: false };
     machine.takeAppended(NEW);
     const result = this.#run(region, { op: "adopt", settings: this.#settingsOf(NEW) });
     if (!result.ok) this.#found.push(`adopting a snapshot of ${from.id} failed: ${result.message}`);
@@ -210,9 +254,9 @@ export class CommandSimulation {
     command: { readonly type: number; readonly data: Uint8Array },
   ): ApplyResult {
     const Timestamp = new Date(this.#nowMs + region.skewMs).toISOString();
-    const [result] = region.machine.apply([region.entries.plain(command, { Timestamp })]);
+    const result = this.#apply(region, region.entries.plain(command, { Timestamp }));
     region.changes.push(...region.machine.takeAppended(region.id));
-    return result as ApplyResult;
+    return result;
   }
 
   #run(region: SimRegion, operation: Sent): ApplyResult {
@@ -220,7 +264,7 @@ export class CommandSimulation {
   }
 
   #write(region: SimRegion, operations: readonly Operation[]): void {
-    this.#log(region, encodeOperations(operations));
+    this.#runLocal(region, () => this.#log(region, encodeOperations(operations)));
   }
 
   #increment(region: SimRegion): void {
@@ -233,18 +277,40 @@ export class CommandSimulation {
   #resolve(region: SimRegion): void {
     const open = region.machine.conflicts();
     if (open.length === 0) return;
-    const { id, losers } = this.#random.pick(open);
+    const { id, key, winner, losers } = this.#random.pick(open);
     const { origin, seq } = this.#random.pick(losers);
-    const choice = this.#random.pick([
+    const isRecent = this.#options.levels !== undefined;
+    const side = this.#random.pick([
       { keep: "winner" } as const,
       { keep: "loser", origin, seq } as const,
       { value: 7 },
+      ...(isRecent ? [{ keep: "current" } as const] : []),
     ]);
-    if (this.#run(region, { op: "resolve", id, choice }).ok) this.#count("resolved");
+    const isEntityWide = isRecent && "keep" in side && this.#random.chance(1, 4);
+    const choice = isEntityWide ? { ...side, entity: true } : side;
+    const kept = side.keep === "winner" ? winner.origin : origin;
+    const isCovered = (one: (typeof open)[number]): boolean =>
+      one.key === key &&
+      !isViolation(one) &&
+      (side.keep === "current" || [one.winner, ...one.losers].some((it) => it.origin === kept));
+    const named = isEntityWide ? open.filter(isCovered).map((one) => one.id) : [id];
+    const graph = () => JSON.stringify([region.machine.graph(), region.machine.schema()]);
+    const before = graph();
+    const run = () => this.#run(region, { op: "resolve", id, choice });
+    const result = this.#runLocal(region, run, named);
+    if (!result.ok) return;
+    this.#count(isEntityWide ? "resolved entity" : "resolved");
+    if (region.machine.level < 15) return;
+    const isChanged = graph() !== before;
+    if (Object(result.value).changed !== isChanged || (isChanged && side.keep === "current"))
+      this.#found.push(
+        `${id} ${JSON.stringify([choice, result.value])}, but changed is ${isChanged}`,
+      );
   }
 
   #collectTombstones(region: SimRegion): void {
-    const result = this.#run(region, { op: "forget", beforeMs: this.#nowMs + 1e9, after: "" });
+    const operation = { op: "forget", beforeMs: this.#nowMs + 1e9, after: "" } as const;
+    const result = this.#runLocal(region, () => this.#run(region, operation));
     const value = (result.ok ? result.value : {}) as { readonly forgotten?: number };
     if ((value.forgotten ?? 0) > 0) this.#count("forgotten");
   }
@@ -306,7 +372,8 @@ export class CommandSimulation {
 
   #receive(from: SimRegion, to: SimRegion, texts: readonly string[]): void {
     // MR-54: a region reaches the sender's level before it gets changes.
-    if (this.#options.hasIntents && to.machine.level < from.machine.level)
+    const { hasIntents, levels } = this.#options;
+    if ((hasIntents || levels) && to.machine.level < from.machine.level)
       this.#raise(to, from.machine.level);
     const contains = this.#regionOf(from).meta.have;
     const upTo = contains.get(from.id) ?? 0;
@@ -334,10 +401,20 @@ export class CommandSimulation {
     }
   }
 
+  /** Most conflicts need regions that have agreed on an entity before. */
+  #exchange(): void {
+    for (const from of this.#regions)
+      for (const to of this.#regions) if (!this.#isBlocked(from, to)) this.#sendOwn(from, to);
+  }
+
+  #sendOwn(from: SimRegion, to: SimRegion): void {
+    if (from !== to)
+      this.#receive(from, to, this.#kept(from, from.id, this.#have(to, from.id), to));
+  }
+
   #sendAll(from: SimRegion, to: SimRegion): void {
     if (from === to || from.isGone || to.isGone) return;
-    const own = this.#kept(from, from.id, this.#have(to, from.id), to);
-    this.#receive(from, to, own);
+    this.#sendOwn(from, to);
     for (const { id, isGone } of this.#regions) {
       if (!isGone || id === to.id || this.#have(from, id) <= this.#have(to, id)) continue;
       this.#receive(from, to, this.#kept(from, id, this.#have(to, id), to));
@@ -373,7 +450,25 @@ export class CommandSimulation {
       if (!isGone && (have.get(id) ?? 0) !== texts.length)
         found.push(`changes of ${id} are missing`);
     }
-    return found;
+    return this.#options.checksManual ? [...found, ...this.#unlisted(first)] : found;
+  }
+
+  /** Under `manual`, every pair of concurrent, different values is listed until a resolution names it. */
+  #unlisted(region: SimRegion): readonly string[] {
+    const arrived = this.#regions.flatMap(({ id, changes }) =>
+      changes
+        .slice(0, this.#have(region, id))
+        .map((text, at) => [`${id}:${at + 1}`, text] as const),
+    );
+    const named = arrived.flatMap(([dot]) => this.#named.get(dot) ?? []);
+    const listed = region.machine.conflicts().map(({ id }) => id);
+    const texts = arrived.map(([, text]) => text);
+    const { pairs, unlisted } = unlistedPairs(texts, [...listed, ...named]);
+    if (pairs > 0) this.#count("concurrent values");
+    return [
+      ...unlisted.map((pair) => `${pair} is neither listed nor resolved`),
+      ...listed.filter((id) => named.includes(id)).map((id) => `${id} is resolved and listed`),
+    ];
   }
 }
 

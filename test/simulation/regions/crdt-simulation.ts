@@ -181,7 +181,7 @@ export class CrdtSimulation {
 
   #commit(region: Region, writes: readonly EntityWrite[], how: "overwritten" | "resolved"): void {
     if (writes.length === 0) return;
-    const change = region.state.write(writes, this.#wallMs(region), how);
+    const change = region.state.write(writes, this.#wallMs(region), { how });
     this.events.push({ change, text: encodeChange(change), writes });
   }
 

@@ -27,7 +27,8 @@ export function prepareNested(
   const statement = run.context.prepare?.(text);
   if (statement === undefined) throw new Error("this engine cannot run nested statements");
   const { changesSchema, userCommand, listsUsers, listsTransactions, describesServer } = statement;
-  const isAdministration = userCommand || listsUsers || listsTransactions || describesServer;
+  const isListing = listsUsers || listsTransactions || statement.listsConflicts;
+  const isAdministration = userCommand || isListing || describesServer;
   const refused = [
     [isAdministration || statement.database === "system", "be an administration command"],
     [changesSchema, "change indexes or constraints"],

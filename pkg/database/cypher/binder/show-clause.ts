@@ -37,6 +37,7 @@ const COLUMNS: Readonly<Record<ShowTarget, readonly string[]>> = {
     "options",
     "createStatement",
   ],
+  CONFLICTS: ["id", "key", "field", "kind", "winner", "losers", "superseded"],
   FUNCTIONS: ["name", "category", "description", "signature", "aggregating", "isBuiltIn"],
   PROCEDURES: ["name", "description", "mode", "worksOnSystem", "signature"],
   DATABASES: [

@@ -394,6 +394,7 @@ export type ShowTarget =
   | "USERS"
   | "ROLES"
   | "ROLES WITH USERS"
+  | "CONFLICTS"
   | "TRANSACTIONS"
   /** `TERMINATE TRANSACTIONS`, which returns rows as SHOW does. */
   | "TERMINATIONS";

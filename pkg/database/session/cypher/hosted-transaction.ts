@@ -1,4 +1,4 @@
-import { invariant, type QueryMemory } from "../../../base/index.js";
+import { invariant, type JsonObject, type QueryMemory } from "../../../base/index.js";
 import type { Clock } from "../../../runtime/index.js";
 import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
 import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
@@ -28,6 +28,7 @@ import { makeRoomForCommand } from "../measured-room.js";
 import { RetainedMemory } from "../retained-memory.js";
 import { catalogOf } from "./catalog.js";
 import { constrainedEntries, encodeColumns } from "./columnar-writes.js";
+import { conflictCatalog } from "./conflict-catalog.js";
 import { statementConstraints } from "./constrained-entities.js";
 import { type DatabaseName, serverCatalog } from "./databases.js";
 import { derivedIds, freshIds, takenIds } from "./entity-ids.js";
@@ -70,6 +71,13 @@ export interface HostedTransactionDeps {
 }
 
 export type Plans = readonly (CompiledPlan | undefined)[];
+
+/** What a statement asks the client's thread to do. */
+class Requests {
+  /** The ids of the sessions to terminate. */
+  readonly terminated: string[] = [];
+  readonly resolutions: JsonObject[] = [];
+}
 
 /** A write set also has its locks, and at the commit its operations, in two threads. */
 const WRITE_SET_COPIES = 2;
@@ -186,14 +194,29 @@ export class HostedTransaction {
     if (prepared.listsTransactions && statement.activities === undefined)
       return { needs: "activities" };
     if (prepared.describesServer && statement.server === undefined) return { needs: "server" };
+    if (prepared.listsConflicts && statement.conflicts === undefined) return { needs: "conflicts" };
     const previous = this.#attempt.statements.at(-1);
     if (previous !== undefined) yield* previous.keepRest();
-    const terminated: string[] = [];
-    const run = yield* this.#execute(statement, prepared, terminated);
+    const requests = new Requests();
+    const run = yield* this.#execute(statement, prepared, requests);
+    const { terminated, resolutions } = requests;
+    const request = resolutions[0];
+    if (request !== undefined && statement.resolution === undefined) {
+      this.#attempt.statements.pop()?.end();
+      return { needs: "resolution", request };
+    }
     const { columns, type, isBatch } = run;
     const checked = this.#check(run);
     const first = isBatch ? NO_ROWS : yield* run.first();
-    return { columns, type, isBatch, first, terminated, ...checked };
+    return {
+      columns,
+      type,
+      isBatch,
+      first,
+      terminated,
+      resolves: request !== undefined,
+      ...checked,
+    };
   }
 
   *proceed(failure: BatchFailure | undefined): Steps<Changes | undefined> {
@@ -264,7 +287,12 @@ export class HostedTransaction {
       const seen = shown[at];
       if (seen === undefined && statement.readings) statement.readings = undefined;
       try {
-        const run = yield* this.#execute(statement, this.#prepare(statement.text), [], plans[at]);
+        const run = yield* this.#execute(
+          statement,
+          this.#prepare(statement.text),
+          new Requests(),
+          plans[at],
+        );
         // A replay cannot commit batches, for which the first execution had no rows.
         if (run.isBatch) return DIFFERENT;
         violation = this.#start.isStatement ? undefined : this.#check(run).violation;
@@ -305,6 +333,7 @@ export class HostedTransaction {
     if (this.#databaseOf(prepared) === "system" && !prepared.worksOnSystem) throw noGraph();
     if (prepared.writes && this.#start.readOnly && prepared.mode !== "explain")
       throw readOnly(this.#start.readOnly);
+    if (prepared.writes && prepared.resolvesConflict) throw resolutionWithWrite();
     if (prepared.commitsItself && !this.#start.isStatement) throw needsAutocommit();
     return prepared;
   }
@@ -316,7 +345,7 @@ export class HostedTransaction {
   *#execute(
     statement: Statement,
     prepared: PreparedQuery,
-    terminated: string[],
+    requests: Requests,
     plan?: CompiledPlan,
   ): Steps<StatementRun> {
     const { snapshots, clock } = this.#deps;
@@ -341,7 +370,7 @@ export class HostedTransaction {
     const wait = new StatementWait(snapshots, clock);
     const database = this.#databaseOf(prepared);
     const csv = new CsvReads();
-    const context = this.#context(statement, database, writeSet, wait, { terminated, csv });
+    const context = this.#context(statement, database, writeSet, wait, { requests, csv });
     const onFinish = (columns: CreationColumns | undefined): readonly Notice[] => {
       if (columns !== undefined) attempt.columns = columns;
       // The lookups for warnings are not part of the read set.
@@ -438,14 +467,14 @@ export class HostedTransaction {
     database: DatabaseName,
     writeSet: WriteSet,
     wait: StatementWait,
-    { terminated, csv }: { readonly terminated: string[]; readonly csv: CsvReads },
+    { requests, csv }: { readonly requests: Requests; readonly csv: CsvReads },
   ): QueryContext {
     const { seed, nowMs, writeMode, activities, server, users } = statement;
     const { locks, skipped } = this.#attempt;
     const isMultiRegion = writeMode?.isMultiRegion;
     const random = seededNumbers(seed);
     const realtimeMs = realtimeOf(statement, this.#deps.clock);
-    const listing = activities && transactionCatalog(activities, nowMs, terminated);
+    const listing = activities && transactionCatalog(activities, nowMs, requests.terminated);
     const described = server && { ...serverCatalog(server), database };
     return {
       writeSet,
@@ -485,6 +514,7 @@ export class HostedTransaction {
         listing,
         described,
         users && userCatalog(users),
+        (server || statement.conflicts) && conflictCatalog(statement, requests.resolutions),
       ),
       checkCancelled: () => {
         this.#deps.checkpoint();
@@ -519,6 +549,12 @@ function readOnly(cause: true | "role"): CypherError {
       ? "The role read does not permit writes: sign in with the role write"
       : "This transaction may only read: open it with access mode WRITE";
   return new CypherError("ArgumentError", "AccessMode", message, { phase: "runtime" });
+}
+
+function resolutionWithWrite(): CypherError {
+  const message =
+    "A statement that resolves a conflict cannot also write: run them in separate transactions";
+  return new CypherError("SemanticError", "InvalidClauseComposition", message);
 }
 
 function noGraph(): CypherError {

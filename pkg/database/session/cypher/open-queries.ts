@@ -26,7 +26,7 @@ export interface OpenQueriesParts extends RuntimeDeps {
   readonly transactions: TransactionManager;
   readonly service: Pick<
     Service,
-    "writeCreations" | "write" | "guardWrites" | "authenticator" | "beginUsers"
+    "writeCreations" | "write" | "guardWrites" | "authenticator" | "beginUsers" | "conflicts"
   >;
   /** The default read consistency level. */
   readonly readLevel: ReadLevel;
@@ -78,6 +78,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
     idleTimeoutMs: parts.idleTimeoutMs,
     commitTimeoutMs: parts.commitTimeoutMs,
     isMultiRegion,
+    isPair: replicator.mode() === "ha_standby",
     // In a pair, only a statement's own barrier waits for the end of a switchover.
     defersBegin: replicator.mode() !== "ha_standby" || readLevel !== "LEADER",
     onWriteDenied: ({ client }) => {
@@ -107,6 +108,7 @@ export async function openQueries(parts: OpenQueriesParts): Promise<Queries> {
       return receipt;
     },
     beginUsers: (actor, options) => service.beginUsers(actor, options),
+    conflicts: service.conflicts,
     onClose: () => {
       closing.abort();
       inline?.close();

@@ -8,6 +8,7 @@ import {
   type Value,
 } from "../../../storage/values/index.js";
 import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
+import { RESOLVE_CONFLICT } from "./conflict-catalog.js";
 import { SERVER_PROCEDURES } from "./server-procedures.js";
 
 const PAGE = 256;
@@ -42,6 +43,7 @@ function* whileFilling(
 /** The procedures that clients call when they connect, or to learn what a graph holds. */
 export const PROCEDURES: readonly Procedure[] = [
   ...SERVER_PROCEDURES,
+  RESOLVE_CONFLICT,
   procedure("db.labels", { label: "STRING" }, ({ writeSet }) => eachOf(writeSet.source.labels())),
   procedure("db.relationshipTypes", { relationshipType: "STRING" }, ({ writeSet }) =>
     eachOf(writeSet.source.edgeTypes()),

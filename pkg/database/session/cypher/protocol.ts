@@ -3,7 +3,7 @@ import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
 import type { Operation, SchemaDefinition } from "../../../storage/index.js";
 import type { JsonFormat, PackStreamFormat } from "../../../storage/values/index.js";
 import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.js";
-import type { UserInfo, UserRequest } from "../../service/index.js";
+import type { Conflict, UserInfo, UserRequest } from "../../service/index.js";
 import type { Listing, LockSet } from "../../txn/index.js";
 import type { DatabaseName, ServerInfo } from "./server-info.js";
 import type { SavedHolders } from "./unique-values.js";
@@ -52,6 +52,10 @@ export interface StatementContext {
   readonly server?: ServerInfo | undefined;
   /** For SHOW USERS and SHOW ROLES. */
   readonly users?: readonly UserInfo[] | undefined;
+  /** For SHOW CONFLICTS. */
+  readonly conflicts?: readonly Conflict[] | undefined;
+  /** The resolution that the statement requests, once it is validated. */
+  readonly resolution?: { readonly request: JsonObject; readonly changed: boolean } | undefined;
 }
 
 /** How far locks reach, which decides how MERGE chooses ids. */
@@ -108,9 +112,9 @@ export interface Delegated {
  * The statement has not run. It must be sent again with this field; `access` means that the client
  * may not run it.
  */
-export interface Deferred {
-  readonly needs: "writeMode" | "activities" | "server" | "users" | "access";
-}
+export type Deferred =
+  | { readonly needs: "writeMode" | "activities" | "server" | "users" | "conflicts" | "access" }
+  | { readonly needs: "resolution"; readonly request: JsonObject };
 
 /** A statement that has started. One that writes has run to its end, or to its first batch. */
 export interface Started {
@@ -128,6 +132,8 @@ export interface Started {
   readonly violation?: string | undefined;
   /** The ids of the sessions that the caller must terminate. */
   readonly terminated?: readonly string[] | undefined;
+  /** It has called the procedure that resolves a conflict. */
+  readonly resolves?: boolean | undefined;
 }
 
 /** The locks that writes need, and the snapshot on which they were computed. */

@@ -116,8 +116,8 @@ export class StatementRun {
 
   /** A statement with effects runs to its end at once. */
   *start(): Steps<void> {
-    const { writes, listsTransactions } = this.#deps.prepared;
-    if (writes || listsTransactions) yield* this.keepRest();
+    const { writes, listsTransactions, resolvesConflict } = this.#deps.prepared;
+    if (writes || listsTransactions || resolvesConflict) yield* this.keepRest();
   }
 
   /** Continues after a batch has been committed, or has failed. */

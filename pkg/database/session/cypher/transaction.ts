@@ -19,6 +19,7 @@ import { mayHaveFloats } from "../../../storage/graph/packed-operations.js";
 import type { Operation } from "../../../storage/index.js";
 import {
   type FindRequest,
+  type PendingResolution,
   refusingArchived,
   rolesOf,
   type Service,
@@ -32,6 +33,7 @@ import {
   toBatch,
   toCachedResult,
 } from "./cached-results.js";
+import { commitResolution, mixedResolution, prepareResolution } from "./conflict-resolution.js";
 import { ConstraintBuilds } from "./constraint-builds.js";
 import type { DatabaseHost, ServerInfo } from "./databases.js";
 import { QueryError } from "./error.js";
@@ -52,6 +54,7 @@ import {
   type QueryHost,
   type RowFormat,
   type Started,
+  type StatementContext,
   type StatementHost,
   type StatementText,
   type Summary,
@@ -92,6 +95,8 @@ export interface QueriesParts extends LifetimeDeps {
   /** The replicator's default timeout of a write. */
   readonly commitTimeoutMs?: number | undefined;
   readonly isMultiRegion: boolean;
+  /** A primary of a pair may answer at the level `LEADER` after it has been replaced. */
+  readonly isPair?: boolean | undefined;
   readonly isLeader: () => boolean;
   /** The read barrier at BEGIN, which also checks the bookmark. */
   readonly read: (level: ReadLevel, options: ReadOptions) => Promise<Position>;
@@ -105,6 +110,7 @@ export interface QueriesParts extends LifetimeDeps {
   /** Audits a write that the role of its client does not allow. */
   onWriteDenied?(options: TransactionOptions): void;
   readonly beginUsers: Service["beginUsers"];
+  readonly conflicts: Service["conflicts"];
   readonly onClose?: (() => void) | undefined;
   readonly timers: Timers;
   readonly random: Random;
@@ -168,6 +174,8 @@ export class OpenTransaction implements QueryTransaction {
   /** Set if the user may run only user commands. */
   readonly #denial: ReplicationError | undefined;
   #userChanges: UserChanges | undefined;
+  /** The transaction's only write, if it resolves a conflict. */
+  #resolution: PendingResolution | undefined;
   #transaction: Transaction;
   #isInHost = false;
   /** The bookmark: a position that covers its reads and commits. */
@@ -242,6 +250,7 @@ export class OpenTransaction implements QueryTransaction {
       const request = this.#request;
       if (this.#owesBarrier) await this.#barrier(this.#deps.readLevel);
       if (this.#userChanges?.isUsed) await this.#commitUsers();
+      else if (this.#resolution) await this.#commitResolution(this.#resolution);
       else if (!request?.isCached && (this.#hasWrites || request?.appliedAt !== undefined)) {
         this.#lifetime.startStatement("COMMIT");
         await this.#commit(settled(await this.#host.changes(this.#own.id)), false);
@@ -331,6 +340,8 @@ export class OpenTransaction implements QueryTransaction {
     if ("userRequest" in started) return this.#changeUsers(started.userRequest, isAutocommit);
     const { columns, type, first } = started;
     if (type !== "r" && this.#userChanges?.isUsed) throw mixedTransaction();
+    if (type !== "r" && this.#resolution) throw mixedResolution();
+    if (isAutocommit && this.#resolution) await this.#commitResolution(this.#resolution);
     const next = async () => settled(await host.fetch(id, number));
     const rows = new ClientRows(first, next, this.#request ? KEPT_MAX : 0);
     const statement = { fingerprint, columns, type, format: given.format, rows };
@@ -351,6 +362,7 @@ export class OpenTransaction implements QueryTransaction {
 
   async #changeUsers(request: UserRequest, isAutocommit: boolean): Promise<QueryResult> {
     if (this.#hasWrites) throw mixedTransaction();
+    if (this.#resolution) throw mixedResolution();
     const result = await this.#users().run(request);
     if (isAutocommit) await this.#commitUsers();
     this.#lifetime.session.endStatement(false);
@@ -363,6 +375,13 @@ export class OpenTransaction implements QueryTransaction {
     this.#isProposing = true;
     const position = await this.#users().commit();
     if (position !== undefined) this.#advanceTo(position);
+  }
+
+  async #commitResolution(resolution: PendingResolution): Promise<void> {
+    this.#checkOpen();
+    this.#isProposing = true;
+    this.#advanceTo(await commitResolution(resolution, this.#own.options));
+    this.#isCommitted = true;
   }
 
   /** The read barrier of a statement. In autocommit it is that of BEGIN, which came just before. */
@@ -422,9 +441,9 @@ export class OpenTransaction implements QueryTransaction {
     const [host, { id }, { transactions }] = [this.#host, this.#own, this.#deps];
     const statement = this.#shared.contexts.statementOf(given);
     const mode: WriteMode = { isMultiRegion: this.#deps.isMultiRegion, isFinal: !this.#request };
-    let server: ServerInfo | undefined;
-    let users: Parameters<QueryHost["run"]>[1]["users"];
-    for (let activities: Parameters<QueryHost["run"]>[1]["activities"]; ;) {
+    const fetched: { -readonly [name in keyof StatementContext]?: StatementContext[name] } = {};
+    let resolution: PendingResolution | undefined;
+    for (;;) {
       if (this.#request && this.#statements.length === 0) await this.#request.lookUp(fingerprint);
       if (this.#request?.isCached) return undefined;
       if (this.#request?.isUnfinished) {
@@ -436,16 +455,25 @@ export class OpenTransaction implements QueryTransaction {
       this.#checkOpen();
       this.#isInHost = true;
       const writeMode = this.#hasLeaderState ? mode : undefined;
-      const begun = settled(
-        await host.run(id, { ...statement, writeMode, activities, server, users }, start),
-      );
-      if (!("needs" in begun)) return begun;
+      const begun = settled(await host.run(id, { ...statement, writeMode, ...fetched }, start));
+      if (!("needs" in begun)) {
+        if ("resolves" in begun && begun.resolves) this.#resolution = resolution;
+        return begun;
+      }
       if (begun.needs === "access") throw this.#denial;
-      if (begun.needs === "users") users = await this.#users().list();
+      if (begun.needs === "users") fetched.users = await this.#users().list();
       else if (begun.needs === "activities")
-        activities = await transactions.registry.list(this.#lifetime.client);
-      else if (begun.needs === "server") server = await this.#serverInfo();
-      else await this.#seeLeaderState();
+        fetched.activities = await transactions.registry.list(this.#lifetime.client);
+      else if (begun.needs === "server") fetched.server = await this.#serverInfo();
+      else if (begun.needs === "conflicts")
+        fetched.conflicts = await this.#deps.conflicts.list(this.#lifetime.client);
+      else if (begun.needs === "resolution") {
+        if (this.#hasWrites || this.#userChanges?.isUsed || this.#resolution)
+          throw mixedResolution();
+        const { request } = begun;
+        resolution = await prepareResolution(this.#deps.conflicts, request, this.#own.options);
+        fetched.resolution = { request, changed: resolution.changed };
+      } else await this.#seeLeaderState();
     }
   }
 

@@ -59,7 +59,7 @@ export function mixedTransaction(): QueryError {
   return new QueryError("Neo.ClientError.Transaction.ForbiddenDueToTransactionType", message);
 }
 
-function readOnly(): QueryError {
+export function readOnly(): QueryError {
   const message = "This transaction may only read: open it with access mode WRITE";
   return new QueryError("Neo.ClientError.Statement.AccessMode", message);
 }

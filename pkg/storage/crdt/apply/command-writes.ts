@@ -5,7 +5,6 @@
 
 import type { Operation } from "../../graph/graph.js";
 import type { WriteSet } from "../../graph/write-set.js";
-import { REGION_LIMITS } from "../limits.js";
 import { type Entity, endpointsOf, isDetached, isEdgeKey, isNodeKey } from "../merge/entity.js";
 import type { EntityWrite } from "../merge/write-change.js";
 import { toUpdate } from "./entity-update.js";
@@ -17,6 +16,7 @@ export function toCommandWrites(
   operations: readonly Operation[],
   writeSet: WriteSet,
   session: Session,
+  retains: boolean,
 ): EntityWrite[] {
   const writes = new Map<string, EntityWrite>();
   for (const [key, fields] of writtenFields(operations)) {
@@ -29,7 +29,7 @@ export function toCommandWrites(
     let before: typeof after | undefined = after;
     if (isChanged && isEdge) before = edgeImage(writeSet.edges.get(id)?.before);
     else if (isChanged) before = nodeImage(writeSet.nodes.get(id)?.before);
-    writes.set(key, toUpdate(key, { before, after, fields }, session));
+    writes.set(key, toUpdate(key, { before, after, fields, retains }, session));
   }
   addEdgeDeletions(writes, writeSet, session);
   for (const [id, { before, after }] of writeSet.nodes) {
@@ -52,7 +52,7 @@ export function toCommandWrites(
   return all;
 }
 
-/** A write of a hidden edge, or of the deleted node that hides it, ends their conflict. */
+/** A write of a hidden edge, or of the deleted node that hides it, supersedes their conflict. */
 export function withEndpointConflicts(
   write: EntityWrite,
   { state, entities }: Session,
@@ -64,14 +64,13 @@ export function withEndpointConflicts(
     if (existence && write.shape === undefined) return write;
     return {
       ...write,
-      endpointConflicts: state.conflictsOf(entity).filter(({ kind }) => kind === "edge_end"),
+      endpointConflicts: state.liveConflictsOf(entity).filter(({ kind }) => kind === "edge_end"),
     };
   }
   if (!existence || !isNodeKey(key) || state.conflictResolver.isAlive(entity)) return write;
   const id = key.slice(2);
-  const conflicts = [...entities.edgesAt(id)].flatMap((edge) => state.conflictsOf(edge));
-  const ended = conflicts.filter(({ field }) => field === `end:${id}`);
-  return { ...write, endpointConflicts: ended.slice(0, REGION_LIMITS.closedConflictsMax) };
+  const conflicts = [...entities.edgesAt(id)].flatMap((edge) => state.liveConflictsOf(edge));
+  return { ...write, endpointConflicts: conflicts.filter(({ field }) => field === `end:${id}`) };
 }
 
 function addEdgeDeletions(
@@ -88,11 +87,24 @@ function addEdgeDeletions(
   }
 }
 
+/** Extends a resolution that deletes a node to the node's visible edges. */
+export function withDetachedEdges(
+  deletion: EntityWrite,
+  { state, entities }: Session,
+): readonly EntityWrite[] {
+  const id = deletion.key.slice(2);
+  const edges = isNodeKey(deletion.key) ? [...entities.edgesAt(id)] : [];
+  const attached = edges.filter(
+    (edge) => !isDetached(edge) && hasEnd(state.image(edge.key)?.shape, id),
+  );
+  return [deletion, ...attached.map(detach)];
+}
+
 /**
  * Deletes an edge for as long as an endpoint is deleted. An edge whose versions connect different
  * nodes is deleted outright, because another version could win later.
  */
-export function detach(edge: Entity): EntityWrite {
+function detach(edge: Entity): EntityWrite {
   const ends = endpointsOf(edge);
   const isUndisputed = edge.shape.versions.every(({ value }) =>
     ends.every((id) => hasEnd(value, id)),

@@ -15,6 +15,11 @@ interface Update {
   readonly before: Image | undefined;
   readonly after: Image;
   readonly fields: WrittenFields;
+  /**
+   * MR-78: a conflict about the entity's existence is retained, so the update can write that field.
+   * Otherwise a concurrent deletion would hide the update without a conflict.
+   */
+  readonly retains: boolean;
 }
 
 type Assignments = Map<string, JsonValue | undefined>;
@@ -35,7 +40,7 @@ export function toUpdate(key: string, update: Update, { state, entities }: Sessi
     key,
     existence: true,
     fresh: before === undefined && isDetached(entity),
-    keepsExistence: keepsExistence(entity, state.conflictResolver),
+    keepsExistence: update.retains ? undefined : keepsExistence(entity, state.conflictResolver),
     guarded: guardedNames(properties, update, entity, state.self),
     shape: fields.isPut ? after.shape : undefined,
     labels,

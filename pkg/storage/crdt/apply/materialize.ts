@@ -4,7 +4,7 @@ import { WriteSet } from "../../graph/write-set.js";
 import { hasConflicts } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
 import { type Entity, isDetached, isEdgeKey, isUserKey } from "../merge/entity.js";
-import { hasConcurrentIntents } from "../merge/intents.js";
+import { hasConcurrentIntents, isResolved, isRetention } from "../merge/intents.js";
 import type { RegionState } from "../merge/region-state.js";
 import type { Register } from "../merge/register.js";
 import { Mark, type RegionStore } from "../store/region-store.js";
@@ -140,7 +140,12 @@ function summarize(entity: Entity | undefined, conflictResolver: ConflictResolve
   inspect(entity.shape);
   for (const register of entity.labels.values()) inspect(register);
   for (const register of entity.properties.values()) inspect(register);
-  const isConflicted = !isPlain && hasConflicts(entity, conflictResolver);
+  let isConflicted = !isPlain && hasConflicts(entity, conflictResolver);
+  entity.intents?.forEach((register, name) => {
+    if (!isRetention(name)) return;
+    if (isResolved(register)) hasTombstone = true;
+    else isConflicted = true;
+  });
   const marks = (hasTombstone ? Mark.hasTombstone : 0) | (isConflicted ? Mark.conflicted : 0);
   return { marks, isPlain };
 }

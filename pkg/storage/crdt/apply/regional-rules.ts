@@ -61,6 +61,7 @@ import { materialize, type Session } from "./materialize.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
 import { NOTHING_TESTED, testedKeys } from "./preconditions.js";
 import { runRegionOperation } from "./region-operations.js";
+import { retainsConflicts } from "./resolve-operation.js";
 import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
 import { mergedUser, unpublishedUsers, userWrites } from "./user-replication.js";
 
@@ -272,7 +273,8 @@ export class RegionalRules implements StateRules {
   #writesOf(command: DecodedCommand, writeSet: WriteSet, session: Session): EntityWrite[] {
     const { operations } = command;
     if (isFeatureEnabled("writeIntents", this.level)) {
-      const whole = toCommandWrites(operations, writeSet, session);
+      const retains = retainsConflicts(session.state, this.level);
+      const whole = toCommandWrites(operations, writeSet, session, retains);
       if (!isFeatureEnabled("consumption", this.level)) return whole;
       const isTesting = isFeatureEnabled("preconditionClaims", this.level);
       const tested = isTesting ? testedKeys(command, writeSet) : NOTHING_TESTED;
@@ -318,7 +320,9 @@ export class RegionalRules implements StateRules {
     writes: readonly EntityWrite[],
     wallMs: number,
   ): EncodedChange[] {
-    return writes.length === 0 ? [] : [encodeLocalChange(state.write(writes, wallMs), this.level)];
+    if (writes.length === 0) return [];
+    const ending = { how: "overwritten", retains: retainsConflicts(state, this.level) } as const;
+    return [encodeLocalChange(state.write(writes, wallMs, ending), this.level)];
   }
 
   #orRefused(body: () => Prepared): Prepared {

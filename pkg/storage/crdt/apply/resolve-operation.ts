@@ -1,18 +1,27 @@
+import type { JsonValue } from "../../../base/index.js";
 import { ReplicationError } from "../../../replication/errors.js";
 import { isFeatureEnabled } from "../../apply/format-level.js";
+import { canonicalText } from "../../canonical.js";
 import { type Conflict, registerOf } from "../conflicts/conflict.js";
 import { isViolation } from "../conflicts/constraint-violations.js";
-import { findConflict } from "../conflicts/open-conflicts.js";
+import { findConflict, noOpenConflict } from "../conflicts/open-conflicts.js";
 import { type Choice, resolveConflict, withRelatedFields } from "../conflicts/resolve-conflict.js";
-import { type Entity, isDetached, isNodeKey } from "../merge/entity.js";
+import { retainedConflicts } from "../conflicts/retained-conflicts.js";
+import type { Entity } from "../merge/entity.js";
+import type { RegionState } from "../merge/region-state.js";
 import { missingRuns } from "../merge/register.js";
 import { isSameDot } from "../merge/version-vector.js";
-import type { EntityWrite } from "../merge/write-change.js";
+import type { ConflictEnding, EntityWrite } from "../merge/write-change.js";
 import { type CommandResult, encodeLocalChange } from "./command-result.js";
-import { detach, withEndpointConflicts } from "./command-writes.js";
+import { withDetachedEdges, withEndpointConflicts } from "./command-writes.js";
 import { keepsExistence } from "./entity-update.js";
-import { hasEnd } from "./images.js";
+import { explicitResolution } from "./explicit-resolution.js";
 import type { Session } from "./materialize.js";
+
+/** MR-78: whether a write leaves the conflicts open that it does not name. */
+export function retainsConflicts({ conflictResolver }: RegionState, level: number): boolean {
+  return conflictResolver.strategy === "manual" && isFeatureEnabled("explicitResolutions", level);
+}
 
 /**
  * Executes an operator's resolution of a conflict.
@@ -22,11 +31,29 @@ export function resolve(
   { id, choice }: { readonly id: string; readonly choice: Choice },
   session: Session,
   { wallMs, level }: { readonly wallMs: number; readonly level: number },
-): CommandResult {
+): CommandResult & { readonly changed: boolean } {
+  const { state } = session;
+  const { writes, ending } = planResolution(id, choice, session, level);
+  const images = (): string =>
+    canonicalText(writes.map(({ key }) => state.image(key) ?? null) as unknown as JsonValue);
+  const before = images();
+  const changes = [encodeLocalChange(state.write(writes, wallMs, ending), level)];
+  const changed = images() !== before;
+  const value = { op: "resolve", id, outcome: "updated" };
+  const isReported = isFeatureEnabled("explicitResolutions", level);
+  return { ...session, changes, changed, value: isReported ? { ...value, changed } : value };
+}
+
+function planResolution(
+  id: string,
+  choice: Choice,
+  session: Session,
+  level: number,
+): { readonly writes: readonly EntityWrite[]; readonly ending: ConflictEnding } {
   const { state, entities } = session;
-  const conflict = findConflict(id, session) ?? findResolvedWithAnother(id, session);
-  if (conflict === undefined)
-    throw new ReplicationError("NOT_FOUND", `there is no open conflict "${id}"`);
+  const open = findConflict(id, session);
+  const conflict = open ?? findResolvedWithAnother(id, session);
+  if (conflict === undefined) throw noOpenConflict(id);
   if (isViolation(conflict)) {
     const entity = conflict.key.startsWith("e:") ? "relationship" : "node";
     throw new ReplicationError(
@@ -43,18 +70,27 @@ export function resolve(
       properties: new Map([[conflict.field.slice("property:".length), undefined]]),
     };
   const entity = entities.get(write.key) as Entity;
-  if (write.existence && write.revive !== true && !state.conflictResolver.isAlive(entity))
+  const isEntityWide = "keep" in choice && choice.entity === true;
+  const needsEntity = write.existence && !write.revive && !conflict.superseded && !isEntityWide;
+  if (needsEntity && !state.conflictResolver.isAlive(entity))
     throw new ReplicationError(
       "CONFLICT",
       `"${write.key}" is deleted for now; first resolve whether it is`,
     );
-  const change = isFeatureEnabled("writeIntents", level)
-    ? state.write(wholeSide(write, conflict, choice, session), wallMs, "resolved", id)
-    : state.write([write], wallMs, "resolved");
-  const changes = [encodeLocalChange(change, level)];
-  return { ...session, changes, value: { op: "resolve", id, outcome: "updated" } };
+  if (!isFeatureEnabled("writeIntents", level))
+    return { writes: [write], ending: { how: "resolved" } };
+  const ending = { how: "resolved", resolves: id } as const;
+  const retains = retainsConflicts(state, level);
+  // Another strategy may have followed `manual`, and left retained conflicts.
+  const isRetained = retainedConflicts(entities.get(conflict.key) as Entity).length > 0;
+  if (!retains && !isRetained && !isEntityWide && Object(choice).keep !== "current")
+    return { writes: wholeSide(write, conflict, choice, session), ending };
+  const { writes, named } = explicitResolution(conflict, choice, session);
+  const ended = open ? named : named.filter((one) => one.id !== id);
+  return { writes, ending: { ...ending, named: ended, retains } };
 }
 
+/** MR-59: the writes of a resolution that also covers the related conflicts. */
 function wholeSide(
   write: EntityWrite,
   conflict: Conflict,
@@ -66,7 +102,7 @@ function wholeSide(
   if (conflict.kind === "edge_end" && write.existence) {
     // The edge needs both of its nodes.
     const ends = state
-      .conflictsOf(entities.get(conflict.key) as Entity)
+      .liveConflictsOf(entities.get(conflict.key) as Entity)
       .filter(({ kind }) => kind === "edge_end");
     writes = ends.flatMap((end) => resolveConflict(end, choice) ?? []);
   }
@@ -79,21 +115,14 @@ function wholeEntity(
   write: EntityWrite,
   conflict: Conflict,
   choice: Choice,
-  { state, entities }: Session,
+  session: Session,
 ): readonly EntityWrite[] {
-  const { key } = write;
-  if (write.existence) {
-    const entity = entities.get(key) as Entity;
-    const whole = withRelatedFields(write, conflict, choice, state.conflictsOf(entity));
-    if (write.revive) return [whole];
-    return [{ ...whole, keepsExistence: keepsExistence(entity, state.conflictResolver) }];
-  }
-  const id = key.slice(2);
-  const edges = isNodeKey(key) ? [...entities.edgesAt(id)] : [];
-  const attached = edges.filter(
-    (edge) => !isDetached(edge) && hasEnd(state.image(edge.key)?.shape, id),
-  );
-  return [write, ...attached.map(detach)];
+  if (!write.existence) return withDetachedEdges(write, session);
+  const { state, entities } = session;
+  const entity = entities.get(write.key) as Entity;
+  const whole = withRelatedFields(write, conflict, choice, state.liveConflictsOf(entity));
+  if (write.revive) return [whole];
+  return [{ ...whole, keepsExistence: keepsExistence(entity, state.conflictResolver) }];
 }
 
 /**

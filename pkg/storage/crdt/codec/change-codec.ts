@@ -9,7 +9,7 @@ import type { ClosedConflict, ConflictVersion } from "../conflicts/conflict.js";
 import type { Change, EntityChange, IntentWrite, PropertyWrite } from "../merge/change.js";
 import { isEdgeKey, isUserKey } from "../merge/entity.js";
 import { COUNTER_MAX, parseHlc } from "../merge/hlc.js";
-import { Intent, isClaim, isPreconditionClaim } from "../merge/intents.js";
+import { Intent, isClaim, isPreconditionClaim, isRetention } from "../merge/intents.js";
 import type { CounterRun } from "../merge/register.js";
 import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
 
@@ -180,11 +180,21 @@ function toNames(data: unknown, field: string): ReadonlySet<string> | undefined 
 }
 
 function toIntent(data: unknown, level: number): IntentWrite {
-  const [name, , isGuarded = false] = toList(data, "intents[]");
+  const [name, value, isGuarded = false] = toList(data, "intents[]");
+  if (isRetention(name) && isFeatureEnabled("explicitResolutions", level)) {
+    if (value !== undefined) checkRetained(value);
+    return data as IntentWrite;
+  }
   const feature = isPreconditionClaim(name) ? "preconditionClaims" : "consumption";
   const isKnown = INTENTS.includes(name) || (isClaim(name) && isFeatureEnabled(feature, level));
   check(isKnown && typeof isGuarded === "boolean", "intents[]");
   return data as IntentWrite;
+}
+
+function checkRetained(data: unknown): void {
+  const { field, kind, winner, losers } = toFields(data, "intents[]");
+  check(typeof field === "string" && KINDS.some((name) => name === kind), "intents[]");
+  for (const version of [winner, ...toList(losers, "intents[]")]) toConflictVersion(version);
 }
 
 function toLabel(data: unknown): readonly [string, boolean] {

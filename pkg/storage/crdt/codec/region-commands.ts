@@ -13,7 +13,7 @@ import {
   type StreamIdentity,
   toStreams,
 } from "../../../replication/ports/index.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
+import { FEATURE_LEVELS, isFeatureEnabled, LEVEL_FIRST } from "../../apply/format-level.js";
 import { validateOperations } from "../../graph/validate.js";
 import { checkJsonValues } from "../../json-values.js";
 import { STORAGE_LIMITS } from "../../limits.js";
@@ -101,6 +101,36 @@ export function encodeRegionOperation(
   );
 }
 
+/**
+ * Encodes a resolution for a region at this format level.
+ * @throws ReplicationError `INVALID` if the choice is malformed, or needs a higher level
+ */
+export function encodeResolution(id: string, choice: Choice, level: number): EncodedCommand {
+  const command = encodeRegionOperation({ op: "resolve", id, choice });
+  if (isFeatureEnabled("explicitResolutions", level)) return command;
+  const needed = FEATURE_LEVELS.explicitResolutions;
+  const feature = laterFeatureOf(toChoice(JSON.parse(JSON.stringify(choice)), needed));
+  if (feature === undefined) return command;
+  throw new ReplicationError(
+    "INVALID",
+    `${feature} needs format level ${needed}, and the conflict was not resolved`,
+    { hint: "upgrade every node, then run nornicctl upgrade finish" },
+  );
+}
+
+function laterFeatureOf(choice: Choice): string | undefined {
+  if ("keep" in choice) {
+    if (choice.entity) return "resolving a whole entity";
+    return choice.keep === "current" ? "keeping the current data" : undefined;
+  }
+  try {
+    checkValue(choice.value, LEVEL_FIRST);
+    return undefined;
+  } catch {
+    return "a value such as a date, a large integer or the float 1.0";
+  }
+}
+
 function headerOf(
   operation: Parameters<typeof encodeRegionOperation>[0],
 ): Readonly<Record<string, unknown>> {
@@ -140,7 +170,7 @@ export function readRegionOperation(envelope: Envelope, level: number): RegionOp
     case "receive":
       return readReceive(fields, texts, level);
     case "resolve":
-      return { op: "resolve", id: toText(fields.id, "id"), choice: toChoice(fields.choice) };
+      return { op: "resolve", id: toText(fields.id, "id"), choice: toChoice(fields.choice, level) };
     case "forget":
       return {
         op: "forget",
@@ -207,23 +237,24 @@ function readChange(text: string, level: number): Change {
  * Parses an operator's choice of how to resolve a conflict.
  * @throws ReplicationError `INVALID` if it is malformed
  */
-export function toChoice(value: unknown): Choice {
+export function toChoice(value: unknown, level: number): Choice {
   if (typeof value !== "object" || value === null) throw invalid("choice must be an object");
-  const { keep, origin, seq, value: chosen } = value as Fields;
-  if (keep === "winner") return { keep };
+  const { keep, origin, seq, value: chosen, entity } = value as Fields;
+  const isExplicit = isFeatureEnabled("explicitResolutions", level);
+  const scope = isExplicit && entity === true ? { entity } : {};
+  if (keep === "winner" || (keep === "current" && isExplicit)) return { keep, ...scope };
   if (keep === "loser" && typeof origin === "string" && isSafeCount(seq)) {
-    return { keep, origin, seq };
+    return { keep, origin, seq, ...scope };
   }
-  if (keep === undefined && chosen !== undefined) {
-    checkProperty("id", "value", chosen as JsonValue);
+  if (keep === undefined && chosen !== undefined && !scope.entity) {
+    checkValue(chosen as JsonValue, isExplicit ? level : LEVEL_FIRST);
     return { value: chosen as JsonValue };
   }
   throw invalid("choice must keep the winner, keep a loser by origin and seq, or give a value");
 }
 
-function checkProperty(id: string, name: string, value: JsonValue): void {
-  const properties = Object.fromEntries([[name, value]]);
-  validateOperations([{ op: "patch_node", id, properties }]);
+function checkValue(value: JsonValue, level: number): void {
+  validateOperations([{ op: "patch_node", id: "id", properties: { value } }], level);
 }
 
 function toText(value: unknown, field: string): string {

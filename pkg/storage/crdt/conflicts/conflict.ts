@@ -63,6 +63,8 @@ export interface Conflict {
     | "type_violation";
   readonly winner: ConflictVersion;
   readonly losers: readonly ConflictVersion[];
+  /** A later write has replaced these versions, and under `manual` has left the conflict open. */
+  readonly superseded?: true | undefined;
 }
 
 /** A resolved conflict: a later write observed all the conflicting versions and replaced them. */

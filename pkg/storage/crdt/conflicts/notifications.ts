@@ -40,11 +40,21 @@ export class ConflictNotificationBuffer {
     }
     const isNew = (dot: Dot): boolean =>
       mergedAfter ? !covers(mergedAfter, dot) : dot.seq >= (firstSeqs.get(dot.origin) ?? Infinity);
+    const isRemote =
+      mergedAfter !== undefined || firstSeqs.keys().some((one) => one !== state.self);
     for (const key of keys) {
       const entity = entities.get(key);
+      let before: ReadonlySet<string> | undefined;
+      // Another region can retain a conflict whose versions were superseded here before they met.
+      const wasListed = ({ id }: Conflict): boolean => {
+        const was = entities.was(key);
+        before ??= new Set(was && state.conflictsOf(was).map((one) => one.id));
+        return before.has(id);
+      };
       for (const conflict of entity === undefined ? [] : state.conflictsOf(entity)) {
         const sides = [conflict.winner, ...conflict.losers];
-        if (sides.some(isNew)) this.add(conflict, index);
+        if (sides.some(isNew) || (conflict.superseded && isRemote && !wasListed(conflict)))
+          this.add(conflict, index);
       }
     }
   }

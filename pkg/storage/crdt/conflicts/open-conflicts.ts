@@ -1,3 +1,4 @@
+import { ReplicationError } from "../../../replication/errors.js";
 import type { Session } from "../apply/materialize.js";
 import { Mark } from "../store/region-store.js";
 import type { Conflict } from "./conflict.js";
@@ -11,6 +12,10 @@ export function openConflictsOf(key: string, session: Session): readonly Conflic
   const entity = session.entities.get(key);
   if (entity === undefined) return [];
   return [...session.state.conflictsOf(entity), ...violationsOf(key, session)];
+}
+
+export function noOpenConflict(id: string): ReplicationError {
+  return new ReplicationError("NOT_FOUND", `there is no open conflict "${id}"`);
 }
 
 /** An id is an entity key, a slash and a suffix. Keys may contain slashes, so each is tried. */

@@ -3,13 +3,19 @@ import { relatedConflicts } from "../../../base/related-conflicts.js";
 import { claimOf } from "../merge/claims.js";
 import { Intent } from "../merge/intents.js";
 import type { EntityWrite } from "../merge/write-change.js";
-import type { Conflict } from "./conflict.js";
+import type { Conflict, ConflictVersion } from "./conflict.js";
 
 /** An operator's resolution of a conflict between concurrent writes in different regions. */
 export type Choice =
-  | { readonly keep: "winner" }
+  /** `current` leaves the data as it is. With `entity`, the choice covers the whole entity. */
+  | { readonly keep: "winner" | "current"; readonly entity?: boolean | undefined }
   /** Keeps a losing version, identified by the region and sequence number of its write. */
-  | { readonly keep: "loser"; readonly origin: string; readonly seq: number }
+  | {
+      readonly keep: "loser";
+      readonly origin: string;
+      readonly seq: number;
+      readonly entity?: boolean | undefined;
+    }
   /** Assigns a new value. Only valid for properties. */
   | { readonly value: JsonValue };
 
@@ -19,15 +25,27 @@ export type Choice =
  * @returns undefined if the choice is not valid for this conflict
  */
 export function resolveConflict(conflict: Conflict, choice: Choice): EntityWrite | undefined {
-  const { key, field, kind, winner, losers } = conflict;
+  const { key, field } = conflict;
   if ("value" in choice) {
     return field.startsWith("property:") ? writeField(key, field, choice.value) : undefined;
   }
-  const chosen =
-    choice.keep === "winner"
-      ? winner
-      : losers.find(({ origin, seq }) => origin === choice.origin && seq === choice.seq);
-  if (chosen === undefined) return undefined;
+  const chosen = chosenVersion(conflict, choice);
+  return chosen && keepVersion(conflict, chosen);
+}
+
+export function chosenVersion(
+  { winner, losers }: Conflict,
+  choice: Extract<Choice, { readonly keep: string }>,
+): ConflictVersion | undefined {
+  if (choice.keep !== "loser") return winner;
+  return losers.find(({ origin, seq }) => origin === choice.origin && seq === choice.seq);
+}
+
+/** The write that keeps one of the versions that the entity holds. */
+export function keepVersion(
+  { key, field, kind }: Conflict,
+  chosen: Pick<ConflictVersion, "value">,
+): EntityWrite | undefined {
   if (kind === "value" || kind === "increment") return writeField(key, field, chosen.value);
   const isThere = chosen.value !== undefined;
   if (kind === "update_delete") return { key, existence: isThere, revive: true };
@@ -47,7 +65,7 @@ export function withRelatedFields(
   open: readonly Conflict[],
 ): EntityWrite {
   if ("value" in choice) return write;
-  const region = choice.keep === "winner" ? conflict.winner.origin : choice.origin;
+  const region = choice.keep === "loser" ? choice.origin : conflict.winner.origin;
   const related = relatedConflicts(conflict, region, open).flatMap(
     ([{ key, field }, { value }]) => writeField(key, field, value) ?? [],
   );

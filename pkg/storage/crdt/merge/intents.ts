@@ -31,6 +31,19 @@ export function isClaim(name: unknown): name is string {
   return typeof name === "string" && /^c($|:property:|:label:|:version$|:edges$)/.test(name);
 }
 
+/**
+ * From format level 15, the intent `o:SUFFIX` retains the open conflict with the id `KEY/SUFFIX` after
+ * a write has superseded its versions. A version without a value resolves it.
+ */
+export const RETENTION = "o:";
+
+export const isRetention = (name: unknown): boolean =>
+  typeof name === "string" && name.startsWith(RETENTION);
+
+/** A resolution wins over a concurrent write that retains the conflict. */
+export const isResolved = ({ versions }: Register): boolean =>
+  versions.some(({ value }) => value === undefined);
+
 type Registers = ReadonlyMap<string, Register>;
 
 /** Whether concurrent writes have the same intent, so that it can affect the merged entity. */

@@ -1,5 +1,6 @@
 import type { Change, EntityChange } from "./change.js";
 import type { Entity } from "./entity.js";
+import { isRetention } from "./intents.js";
 import {
   addVersion,
   dropObserved,
@@ -105,7 +106,7 @@ function copyOf(registers: Registers): Map<string, Register> {
 
 /**
  * Returns the entity without the field versions that the writer had observed, so that a recreated
- * entity does not inherit its old fields.
+ * entity does not inherit its old fields. Its retained conflicts stay.
  */
 function withoutObserved(entity: Entity, change: Change, rules: RegionRules): Entity {
   if (entity.existence.versions.length === 0) return entity;
@@ -115,14 +116,19 @@ function withoutObserved(entity: Entity, change: Change, rules: RegionRules): En
     shape: drop(entity.shape),
     labels: pruneRegisters(entity.labels, drop),
     properties: pruneRegisters(entity.properties, drop),
-    intents: entity.intents && pruneRegisters(entity.intents, drop),
+    intents:
+      entity.intents &&
+      pruneRegisters(entity.intents, (one, name) => (isRetention(name) ? one : drop(one))),
   };
 }
 
-function pruneRegisters(registers: Registers, drop: (register: Register) => Register): Registers {
+function pruneRegisters(
+  registers: Registers,
+  drop: (register: Register, name: string) => Register,
+): Registers {
   const left = new Map<string, Register>();
   for (const [name, register] of registers) {
-    const rest = drop(register);
+    const rest = drop(register, name);
     if (rest.versions.length > 0 || rest.runs !== undefined) left.set(name, rest);
   }
   return left;

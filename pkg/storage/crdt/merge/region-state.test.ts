@@ -324,7 +324,7 @@ test.each(CHOICES)(
     exchange(eu, early, us, us.write([set("n:a", { x: "late" })], 11));
     const [conflict] = eu.conflicts();
     const write = resolveConflict(conflict!, choice);
-    us.receive(eu.write([write!], 12, "resolved"), 12);
+    us.receive(eu.write([write!], 12, { how: "resolved" }), 12);
     for (const state of [eu, us]) {
       expect(shownBy(state, "n:a", "x")).toBe(expected);
       expect(state.conflicts()).toEqual([]);
@@ -344,7 +344,7 @@ test("MR-16 a delete conflict is resolved by restoring or deleting; other choice
     expect(resolveConflict(conflict!, { value: 1 })).toBeUndefined();
     expect(resolveConflict(conflict!, { keep: "loser", origin: "ap", seq: 1 })).toBeUndefined();
     const choice: Choice = isKept ? { keep: "loser", origin: US, seq: 1 } : { keep: "winner" };
-    us.receive(eu.write([resolveConflict(conflict!, choice)!], 40, "resolved"), 40);
+    us.receive(eu.write([resolveConflict(conflict!, choice)!], 40, { how: "resolved" }), 40);
     for (const state of [eu, us]) {
       const image = { labels: [], properties: { x: 0, y: 5 } };
       expect(state.image("n:a")).toEqual(isKept ? image : undefined);

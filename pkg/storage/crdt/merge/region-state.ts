@@ -16,13 +16,13 @@
 import { invariant, type RegionId } from "../../../base/index.js";
 import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.js";
 import {
-  type ClosedConflict,
   type Conflict,
   conflictsOf,
   consumptionConflicts,
   endpointConflict,
 } from "../conflicts/conflict.js";
 import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.js";
+import { withRetained } from "../conflicts/retained-conflicts.js";
 import type { Change } from "./change.js";
 import { type Entity, emptyEntity, isDetached, isEdgeKey, isNodeKey } from "./entity.js";
 import { CLOCK_START, type ClockReading, observe } from "./hlc.js";
@@ -35,7 +35,7 @@ import {
   withoutStableTombstones,
 } from "./tombstone-gc.js";
 import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
-import { type EntityWrite, makeChange } from "./write-change.js";
+import { type ConflictEnding, type EntityWrite, makeChange } from "./write-change.js";
 
 /** Entity storage. All calls are synchronous and belong to one transaction. */
 export interface EntityStore {
@@ -138,14 +138,12 @@ export class RegionState {
   /**
    * Applies a local write.
    * @param wallMs - the leader's wall clock, from the log entry
-   * @param resolves - the id of the conflict that an operator chose
    * @returns the change to send to the other regions
    */
   write(
     writes: readonly EntityWrite[],
     wallMs: number,
-    how: ClosedConflict["how"] = "overwritten",
-    resolves?: string,
+    ending: ConflictEnding = { how: "overwritten" },
   ): Change {
     const { self } = this.#options;
     this.#clock = this.#rules.nextReading(this.#clock, wallMs);
@@ -155,8 +153,7 @@ export class RegionState {
       reading: this.#clock,
       seen: this.#have,
       conflictResolver: this.conflictResolver,
-      how,
-      resolves,
+      ending,
       conflictsOf: (entity) => this.#fieldConflicts(entity),
       getEntity: (key) => this.#store.get(key),
     });
@@ -260,7 +257,13 @@ export class RegionState {
     return [...this.#store.conflicted()].flatMap((entity) => this.conflictsOf(entity));
   }
 
+  /** The entity's unresolved conflicts, including those whose versions are superseded. */
   conflictsOf(entity: Entity): readonly Conflict[] {
+    return withRetained(this.liveConflictsOf(entity), entity);
+  }
+
+  /** The conflicts between versions that the entity still holds. */
+  liveConflictsOf(entity: Entity): readonly Conflict[] {
     const own = this.#fieldConflicts(entity);
     if (!isEdgeKey(entity.key) || !this.conflictResolver.isAlive(entity)) return own;
     const { from, to } = this.conflictResolver.image(entity).shape as unknown as {

@@ -1,6 +1,6 @@
 import { contestsOf } from "./claims.js";
 import { type Entity, isDetached } from "./entity.js";
-import { CLAIM } from "./intents.js";
+import { CLAIM, isResolved, isRetention } from "./intents.js";
 import { isConflicted, isContained, type Register } from "./register.js";
 import type { RegionRules } from "./rules.js";
 import { meet, type VersionVector } from "./version-vector.js";
@@ -47,13 +47,30 @@ export function withoutStableTombstones(
     return undefined;
   const labels = retain(entity.labels, false, retention);
   const properties = retain(entity.properties, undefined, retention);
-  if (labels.size === entity.labels.size && properties.size === entity.properties.size)
-    return entity;
-  return { ...entity, labels, properties };
+  const intents = withoutStableResolutions(entity.intents, retention);
+  const isSame = labels.size === entity.labels.size && properties.size === entity.properties.size;
+  return isSame && intents === entity.intents ? entity : { ...entity, labels, properties, intents };
+}
+
+function withoutStableResolutions(
+  intents: Entity["intents"],
+  retention: GcCriteria,
+): Entity["intents"] {
+  const kept = [...(intents ?? [])].filter(
+    ([name, register]) => !isRetention(name) || !isStablyResolved(register, retention),
+  );
+  if (kept.length === (intents?.size ?? 0)) return intents;
+  return kept.length === 0 ? undefined : new Map(kept);
+}
+
+/** No write that retains the conflict can arrive any more, so the resolution has nothing to win over. */
+function isStablyResolved(register: Register, { stable, rules }: GcCriteria): boolean {
+  return isResolved(register) && register.versions.every((one) => rules.mayForget(stable, one));
 }
 
 /** Whether every version of the entity's existence deletes or detaches it, and can be collected. */
-export function isStablyDeleted(entity: Entity, { stable, beforeMs, rules }: GcCriteria): boolean {
+export function isStablyDeleted(entity: Entity, retention: GcCriteria): boolean {
+  const { stable, beforeMs, rules } = retention;
   const { versions } = entity.existence;
   // The resolution of a conflict between claims writes no version of the existence.
   const claims = entity.intents?.get(CLAIM)?.versions ?? [];
@@ -61,6 +78,9 @@ export function isStablyDeleted(entity: Entity, { stable, beforeMs, rules }: GcC
     versions.length > 0 &&
     claims.every((one) => rules.mayForget(stable, one)) &&
     contestsOf(entity).length === 0 &&
+    [...(entity.intents ?? [])].every(
+      ([name, register]) => !isRetention(name) || isStablyResolved(register, retention),
+    ) &&
     versions.every((one) => one.value !== true && one.ms < beforeMs && rules.mayForget(stable, one))
   );
 }

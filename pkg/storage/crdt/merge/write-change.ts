@@ -2,6 +2,8 @@ import { invariant, type JsonObject, type JsonValue } from "../../../base/index.
 import { canonicalText } from "../../canonical.js";
 import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
+import { checkRetentionLimit, retentionChanges } from "../conflicts/retained-conflicts.js";
+import { REGION_LIMITS } from "../limits.js";
 import type { Change, EntityChange, PropertyWrite } from "./change.js";
 import { claimOf, contestsOf, LABEL_CLAIM, PROPERTY_CLAIM } from "./claims.js";
 import { type Entity, emptyEntity } from "./entity.js";
@@ -74,37 +76,67 @@ export function own(properties: JsonObject, name: string): JsonValue | undefined
   return Object.hasOwn(properties, name) ? properties[name] : undefined;
 }
 
+/** What a write does to the conflicts whose versions it supersedes. */
+export interface ConflictEnding {
+  readonly how: ClosedConflict["how"];
+  /** The id of the conflict that an operator is resolving. */
+  readonly resolves?: string | undefined;
+  /** From format level 15: the conflicts that a resolution ends, whether or not it supersedes them. */
+  readonly named?: readonly Conflict[] | undefined;
+  /** MR-78: the conflicts that are not named stay open. */
+  readonly retains?: boolean | undefined;
+}
+
 export interface WriteContext {
   readonly dot: Dot;
   readonly reading: ClockReading;
   readonly seen: VersionVector;
   readonly conflictResolver: ConflictResolver;
-  readonly how: ClosedConflict["how"];
-  /** The id of the conflict that an operator is resolving. */
-  readonly resolves: string | undefined;
+  readonly ending: ConflictEnding;
   conflictsOf(entity: Entity): readonly Conflict[];
   getEntity(key: string): Entity | undefined;
 }
 
-/** Builds the change of one command. Stores nothing. */
+/**
+ * Builds the change of one command. Stores nothing.
+ * @throws ReplicationError `CONFLICT` if an entity cannot retain another conflict
+ */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
-  const closed: ClosedConflict[] = [];
-  const { how, resolves } = context;
+  const { how, resolves, named = [], retains } = context.ending;
+  const close = ({ superseded: _, ...conflict }: Conflict): ClosedConflict =>
+    resolves !== undefined && resolves !== conflict.id
+      ? { ...conflict, how, resolvedWith: resolves }
+      : { ...conflict, how };
+  const closed = named.map(close);
+  const retained: Conflict[] = [];
   const entities = writes.map((given) => {
     const entity = context.getEntity(given.key) ?? emptyEntity(given.key);
     const write = endingClaims(given, entity, context);
     for (const conflict of context.conflictsOf(entity)) {
-      if (!closesConflict(write, conflict.field)) continue;
-      const isRelated = resolves !== undefined && resolves !== conflict.id;
-      closed.push(isRelated ? { ...conflict, how, resolvedWith: resolves } : { ...conflict, how });
+      if (!closesConflict(write, conflict.field) || isAmong(named, conflict)) continue;
+      if (retains) retained.push(conflict);
+      else closed.push(close(conflict));
     }
-    for (const conflict of write.endpointConflicts ?? []) closed.push({ ...conflict, how });
+    for (const [at, conflict] of write.endpointConflicts?.entries() ?? []) {
+      if (isAmong(named, conflict)) continue;
+      if (retains) retained.push(conflict);
+      else if (at < REGION_LIMITS.closedConflictsMax) closed.push({ ...conflict, how });
+    }
     return toEntityChange(write, entity, context);
   });
+  if (retained.length + named.length > 0) {
+    // A resolution is how an entity gets back under the limit.
+    for (const conflict of how === "resolved" ? [] : retained)
+      checkRetentionLimit(context.getEntity(conflict.key) as Entity, conflict);
+    for (const change of retentionChanges(retained, named)) entities.push(change);
+  }
   const { dot, reading, seen } = context;
   const { ms, counter } = reading;
   return { origin: dot.origin, seq: dot.seq, ms, counter, seen, entities, closed };
 }
+
+const isAmong = (conflicts: readonly Conflict[], { id }: Conflict): boolean =>
+  conflicts.some((one) => one.id === id);
 
 /**
  * A write ends the claims on what it overwrites. An update of a living entity does not end a conflict
@@ -156,7 +188,8 @@ function closesConflict(write: EntityWrite, field: string): boolean {
 
 function toEntityChange(write: EntityWrite, entity: Entity, context: WriteContext): EntityChange {
   const { key, existence, detached, intents } = write;
-  if (!existence)
+  // Only a resolution also writes the fields of an entity that it deletes.
+  if (!existence && write.properties === undefined)
     return { key, existence, detached, intents, labels: [], properties: [], runs: [] };
   const fresh = isFresh(write, entity, context);
   const properties: PropertyWrite[] = [];

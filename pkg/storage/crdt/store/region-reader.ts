@@ -3,11 +3,19 @@ import { ContentTotals } from "../../integrity/inspect-content.js";
 import type { Connection } from "../../sqlite/connection.js";
 import { SqliteReader } from "../../sqlite/graph/sqlite-reader.js";
 import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-session.js";
+import { resolve } from "../apply/resolve-operation.js";
+import { toChoice } from "../codec/region-commands.js";
 import type { Region } from "../codec/region-record.js";
 import { type ClosedEntry, closedName } from "../conflicts/closed-conflicts.js";
 import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
 import type { Image } from "../conflicts/conflict-resolver.js";
-import { CONFLICT_MARKS, findConflict, openConflictsOf } from "../conflicts/open-conflicts.js";
+import {
+  CONFLICT_MARKS,
+  findConflict,
+  noOpenConflict,
+  openConflictsOf,
+} from "../conflicts/open-conflicts.js";
+import type { Choice } from "../conflicts/resolve-conflict.js";
 import { REGION_LIMITS } from "../limits.js";
 import { formatHlc } from "../merge/hlc.js";
 import type { Dot } from "../merge/version-vector.js";
@@ -69,6 +77,21 @@ export class RegionFileReader extends SqliteReader {
       const region = this.region();
       if (region === undefined) return undefined;
       return findConflict(id, openSession(this.#store(), region, this.#options));
+    });
+  }
+
+  /**
+   * Executes a resolution without committing it.
+   * @returns whether it would change the data
+   * @throws ReplicationError as the command would
+   */
+  previewResolution(id: string, choice: Choice, level: number): boolean {
+    return this.#inTransaction(() => {
+      const region = this.region();
+      if (region === undefined) throw noOpenConflict(id);
+      const session = openSession(this.#store(), region, this.#options);
+      return resolve({ id, choice: toChoice(choice, level) }, session, { wallMs: 0, level })
+        .changed;
     });
   }
 

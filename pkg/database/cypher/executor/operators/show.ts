@@ -46,6 +46,8 @@ function rowsOf(
       return catalog?.indexes?.() ?? indexRows(run);
     case "CONSTRAINTS":
       return catalog?.constraints?.() ?? [];
+    case "CONFLICTS":
+      return catalog?.conflicts?.() ?? [];
     case "DATABASES": {
       const names = ids && [...ids].map((name) => name.toLowerCase());
       return (catalog?.databases?.() ?? []).filter(

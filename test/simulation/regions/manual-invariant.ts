@@ -1,0 +1,99 @@
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
+import { isViolation } from "./schema-model.js";
+
+/** A change as it is sent. The invariant reads only that, and uses no code of the CRDT. */
+interface SentChange {
+  readonly origin: string;
+  readonly seq: number;
+  readonly seen: readonly (readonly [string, number])[];
+  readonly writes: readonly {
+    readonly key: string;
+    readonly life: boolean;
+    readonly keepsLife?: true;
+    readonly fresh?: true;
+    readonly shape?: unknown;
+    readonly put?: readonly (readonly [string, unknown])[];
+    readonly gone?: readonly (readonly [string])[];
+    readonly runs?: readonly (readonly [string])[];
+  }[];
+}
+
+interface Assignment {
+  readonly change: SentChange;
+  readonly value: string;
+  /** It belongs to a resolution that deletes the entity, or leaves a deletion in force. */
+  readonly mayBeHidden: boolean;
+}
+
+const follows = (later: SentChange, { origin, seq }: SentChange): boolean =>
+  later.seen.some(([region, upTo]) => region === origin && upTo >= seq);
+
+const dotOf = ({ origin, seq }: SentChange): string => `${origin}:${seq}`;
+
+/**
+ * Finds the pairs of concurrent, different values that are neither listed nor named by a resolution.
+ * A value is exempt if it was replaced by a writer that did not know the other: that write competes
+ * in its place. So are two resolutions of a deleted entity, whose values no reader can see.
+ * @param ids - those of the conflicts that are listed or were named
+ */
+export function unlistedPairs(
+  texts: readonly string[],
+  ids: readonly string[],
+): { readonly pairs: number; readonly unlisted: readonly string[] } {
+  const fields = new Map<string, Assignment[]>();
+  const resets = new Map<string, SentChange[]>();
+  const deleted = new Set<string>();
+  const counters = new Set<string>();
+  for (const change of texts.map((text): SentChange => JSON.parse(text))) {
+    for (const { key, life, keepsLife, fresh, shape, put, gone, runs } of change.writes) {
+      const mayBeHidden = keepsLife === true || !life;
+      const assign = (field: string, value: unknown) =>
+        fields
+          .getOrInsert(`${key}/${field}/`, [])
+          .push({ change, mayBeHidden, value: JSON.stringify([value]) });
+      for (const [name, value] of put ?? []) assign(`property:${name}`, { value });
+      for (const [name] of gone ?? []) assign(`property:${name}`, {});
+      for (const [name] of runs ?? []) counters.add(`${key}/property:${name}/`);
+      if (shape !== undefined) assign("shape", shape);
+      // An edge can be deleted only for as long as its node is, which that node's conflict decides.
+      if (!keepsLife && key.startsWith("n:")) assign("life", life);
+      if (!life) deleted.add(key);
+      if (!life || fresh) resets.getOrInsert(key, []).push(change);
+    }
+  }
+  const unlisted: string[] = [];
+  let pairs = 0;
+  for (const [prefix, assignments] of fields) {
+    // Increments can make different assignments equal.
+    if (counters.has(prefix)) continue;
+    const [key = ""] = prefix.split("/");
+    const writers = [...assignments.map(({ change }) => change), ...(resets.get(key) ?? [])];
+    const listed = ids.filter((id) => id.startsWith(prefix)).map((id) => id.split(/[/,]/));
+    for (const [at, { change: a, value, mayBeHidden }] of assignments.entries()) {
+      for (const { change: b, value: other, mayBeHidden: alsoHidden } of assignments.slice(at + 1)) {
+        if (value === other || a === b || follows(a, b) || follows(b, a)) continue;
+        if (writers.some((writer) => follows(writer, a) !== follows(writer, b))) continue;
+        if (mayBeHidden && alsoHidden && deleted.has(key)) continue;
+        pairs += 1;
+        if (!listed.some((dots) => dots.includes(dotOf(a)) && dots.includes(dotOf(b))))
+          unlisted.push(`${prefix}${dotOf(a)},${dotOf(b)}`);
+      }
+    }
+  }
+  return { pairs, unlisted };
+}
+
+/** The conflicts that a region's own command has taken off its list without naming them. */
+export function endedUnnamed(
+  before: readonly Conflict[],
+  after: readonly Conflict[],
+  named: readonly string[],
+): readonly string[] {
+  // A hidden edge is listed against the latest deletion of its node, which a resolution repeats.
+  const isSame = (a: Conflict, b: Conflict): boolean =>
+    a.id === b.id || (a.kind === "edge_end" && a.key === b.key && a.field === b.field);
+  return before
+    .filter((one) => !isViolation(one) && !after.some((other) => isSame(one, other)))
+    .map(({ id }) => id)
+    .filter((id) => !named.includes(id));
+}
