@@ -19,6 +19,7 @@ export interface Notice {
     | "DroppedCsvValues"
     | "CartesianProduct"
     | "UnavailableNode"
+    | "IgnoredBookmark"
     | "ShadowedVariable"
     | "EmptyBatch"
     | "WriteBeforeBatches";

@@ -1,4 +1,5 @@
 import type { Awaitable } from "../../../base/index.js";
+import { type Logger, silentLogger } from "../../../runtime/index.js";
 import { float, toStoredMap, type Value, type ValueMap } from "../../../storage/values/index.js";
 import {
   latestBookmark,
@@ -8,6 +9,7 @@ import {
   type Service,
 } from "../../service/index.js";
 import {
+  type Notice,
   type Queries,
   QueryError,
   type TransactionOptions as QueryOptions,
@@ -17,6 +19,7 @@ import {
   type Summary,
 } from "../../session/index.js";
 import { BoltError } from "./failures.js";
+import { LostBookmarks } from "./lost-bookmarks.js";
 import type {
   QueryResult,
   QueryRunner,
@@ -31,18 +34,21 @@ export interface QuerySessionsDeps {
   readonly queries: Queries;
   readonly bookmark: Service["bookmark"];
   readonly routes: () => Awaitable<RoutingTable>;
+  readonly logger?: Logger | undefined;
 }
 
 /** Implements Bolt sessions on the Cypher query layer that HTTP also uses. */
 export class QuerySessions implements QueryRunner {
   readonly #deps: QuerySessionsDeps;
+  readonly #lost: LostBookmarks;
 
   constructor(deps: QuerySessionsDeps) {
     this.#deps = deps;
+    this.#lost = new LostBookmarks(deps.queries, deps.logger ?? silentLogger);
   }
 
   openSession(client: SessionClient): QuerySession {
-    return new Session(this.#deps, client);
+    return new Session(this.#deps, client, this.#lost);
   }
 
   routes(): Awaitable<RoutingTable> {
@@ -54,6 +60,9 @@ class Session implements QuerySession {
   readonly #deps: QuerySessionsDeps;
   readonly #client: SessionClient;
   readonly #format: RowFormat;
+  readonly #lost: LostBookmarks;
+  /** A bookmark that the transaction ignores, until a result has reported that. */
+  #ignored: string | undefined;
   #transaction: QueryTransaction | undefined;
   /** True if the transaction has a request id, which makes a retry idempotent. */
   #hasRequestId = false;
@@ -63,8 +72,9 @@ class Session implements QuerySession {
   /** Requests in progress, which may be waiting on the signal. */
   #unfinished = 0;
 
-  constructor(deps: QuerySessionsDeps, client: SessionClient) {
+  constructor(deps: QuerySessionsDeps, client: SessionClient, lost: LostBookmarks) {
     this.#deps = deps;
+    this.#lost = lost;
     this.#client = client;
     this.#format = { kind: "packstream", ...client.format };
   }
@@ -85,7 +95,10 @@ class Session implements QuerySession {
     const stored = toStoredMap(parameters);
     const format = this.#format;
     if (options === null)
-      return toResult(await this.#redirectOnConflict(this.#current().run(text, stored, format)));
+      return toResult(
+        await this.#redirectOnConflict(this.#current().run(text, stored, format)),
+        this.#takeNotice(),
+      );
     this.#transaction = undefined;
     const run = this.#deps.queries.run(
       text,
@@ -95,7 +108,20 @@ class Session implements QuerySession {
       this.#onBegin,
     );
     const result = await this.#awaitCommit(run);
-    return toResult(result, this.#deps.bookmark(result.bookmark));
+    return toResult(result, this.#takeNotice(), this.#deps.bookmark(result.bookmark));
+  }
+
+  #takeNotice(): Notice | undefined {
+    const subject = this.#ignored;
+    if (subject === undefined) return undefined;
+    this.#ignored = undefined;
+    return { kind: "IgnoredBookmark", subject, place: { offset: 0, line: 1, column: 1 } };
+  }
+
+  #withoutIgnored(bookmarks: readonly string[]): readonly string[] {
+    const isIgnored = (bookmark: string): boolean => this.#lost.isIgnored(this.#client, bookmark);
+    this.#ignored = bookmarks.find(isIgnored);
+    return this.#ignored === undefined ? bookmarks : bookmarks.filter((one) => !isIgnored(one));
   }
 
   async commit(): Promise<string> {
@@ -183,6 +209,7 @@ class Session implements QuerySession {
       const message = "serializable in the transaction metadata must be true or false";
       throw new BoltError("Neo.ClientError.Statement.ArgumentError", message);
     }
+    const bookmarks = this.#withoutIgnored(options.bookmarks);
     return {
       client: {
         protocol: "bolt",
@@ -196,7 +223,11 @@ class Session implements QuerySession {
       metadata: metadata.size === 0 ? undefined : toStoredMap(metadata),
       database: options.database,
       serializable,
-      after: latestBookmark(options.bookmarks, "bookmarks"),
+      after: latestBookmark(bookmarks, "bookmarks"),
+      onBookmarkFailure: async (error) => {
+        await this.#lost.report(this.#client, bookmarks, error);
+        return latestBookmark(this.#withoutIgnored(options.bookmarks), "bookmarks");
+      },
       timeoutMs: timeoutMs && Math.min(timeoutMs, SERVICE_LIMITS.timeoutMsMax),
       openMsMax: timeoutMs,
       requestId,
@@ -211,12 +242,16 @@ class Session implements QuerySession {
  * read, because the response to RUN reports the time until they were available.
  * @param bookmark set for an autocommit statement
  */
-async function toResult(result: RunningResult, bookmark?: string): Promise<QueryResult> {
+async function toResult(
+  result: RunningResult,
+  notice: Notice | undefined,
+  bookmark?: string,
+): Promise<QueryResult> {
   if (result.type === "r") await result.ready();
   const summary = (of: Summary): QuerySummary => ({
     type: result.type,
     bookmark,
-    ...summaryOf(of),
+    ...summaryOf(notice ? { ...of, notices: [...of.notices, notice] } : of),
   });
   return {
     columns: result.columns,

@@ -44,6 +44,7 @@ export async function listenBolt(
   const server = new BoltServer({
     runner: new QuerySessions({
       queries,
+      logger,
       bookmark: (position) => service.bookmark(position),
       routes: async () => ({ ...(await routes()), ttlSeconds: ROUTES_TTL_SECONDS }),
     }),

@@ -14,6 +14,10 @@ export class KnownHistory {
     if (accepted?.term === term) this.#timeline = accepted.timeline;
   }
 
+  hasReachedTerm(term: number): boolean {
+    return this.#last !== undefined && this.#last.term >= term;
+  }
+
   /** Whether a barrier would accept the bookmark without waiting, unless the term has changed since. */
   includes(bookmark: Bookmark | undefined): boolean {
     if (bookmark === undefined || this.#last === undefined) return this.#last !== undefined;

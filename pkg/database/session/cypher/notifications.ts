@@ -66,6 +66,14 @@ const KINDS: Readonly<Record<Notice["kind"], Kind>> = {
     status: "01N82",
     condition: "server is not available",
   },
+  IgnoredBookmark: {
+    code: "Neo.ClientNotification.Transaction.BookmarkIgnored",
+    title: "A bookmark of another history was ignored.",
+    severity: "WARNING",
+    category: "UNRECOGNIZED",
+    status: "01000",
+    condition: "bookmark ignored",
+  },
 };
 
 export function toNotification(notice: Notice): Notification {
@@ -78,6 +86,8 @@ export function toNotification(notice: Notice): Notification {
 
 function describe({ kind, subject, nearest }: Notice): string {
   if (kind === "UnavailableNode") return subject;
+  if (kind === "IgnoredBookmark")
+    return `The bookmark ${subject} belongs to another history, so the transaction may not see the write that it refers to`;
   if (kind === "CartesianProduct")
     return `The patterns of one MATCH have nothing in common, so that each row of one is joined with each row of the other: ${subject}`;
   if (kind === "ShadowedVariable")

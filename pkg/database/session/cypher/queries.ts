@@ -1,5 +1,5 @@
 import { type JsonObject, type Position, TransientMap } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
+import { type Bookmark, ReplicationError } from "../../../replication/index.js";
 import { QUERY_LIMITS } from "../limits.js";
 import { type Candidate, takeTurn } from "./inline/candidates.js";
 import { InlineRead } from "./inline/inline-read.js";
@@ -15,6 +15,14 @@ import { denialOf, EMBEDDER } from "./transaction-lifetime.js";
 
 /** An inline read returns before anything could cancel it. */
 const NEVER_CANCELED = new Int32Array(1);
+
+const PROBE_TIMEOUT_MS = 2_000;
+
+function isBookmarkRefusal(error: unknown): boolean {
+  return (
+    error instanceof ReplicationError && error.code === "INVALID" && error.details.field === "after"
+  );
+}
 
 /** Runs openCypher for the front ends. A transaction's writes become one command of the log. */
 export class Queries {
@@ -83,6 +91,21 @@ export class Queries {
     return transaction.runAlone(text, parameters, format);
   }
 
+  /**
+   * Whether no later barrier on this node can accept the bookmark. It is false if that is unknown.
+   * @param isRefused - whether a barrier has refused a list that contains the bookmark
+   */
+  async isOfAnotherHistory(bookmark: Bookmark, isRefused: boolean): Promise<boolean> {
+    const { read, isPair } = this.#parts;
+    const probe = (level: "ONE" | "LEADER", after?: Bookmark): Promise<Position | Error> =>
+      read(level, { after, timeoutMs: PROBE_TIMEOUT_MS }).catch((error: Error) => error);
+    if (isRefused && isBookmarkRefusal(await probe("ONE", bookmark))) return true;
+    if (bookmark.timeline === undefined || isPair) return false;
+    // A node that lags waits for a later term. No term of this log is later than a confirmed leader's.
+    const leader = await probe("LEADER");
+    return "term" in leader && leader.term < bookmark.term;
+  }
+
   async close(): Promise<void> {
     this.#parts.onClose?.();
     // Closing must not depend on the leader, which may be unreachable. Leases free the locks then.
@@ -119,9 +142,30 @@ export class Queries {
   async #barrier(options: TransactionOptions): Promise<Position> {
     const { level = this.#parts.readLevel, after, timeoutMs, signal } = options;
     const seesOwnWrites = options.level === undefined;
-    const position = await this.#parts.read(level, { after, timeoutMs, signal, seesOwnWrites });
+    let position: Position;
+    try {
+      if (after !== undefined && this.#mayBeOfAnotherRegion(after, options))
+        await this.#refuseIfUnreachable(after);
+      position = await this.#parts.read(level, { after, timeoutMs, signal, seesOwnWrites });
+    } catch (error) {
+      const { onBookmarkFailure, ...rest } = options;
+      const mayBeLost = isBookmarkRefusal(error) || Object(error).code === "LAGGING";
+      if (!mayBeLost || after === undefined || onBookmarkFailure === undefined) throw error;
+      return this.#barrier({ ...rest, after: await onBookmarkFailure(error as ReplicationError) });
+    }
     this.#shared.history.observe(position, after);
     return position;
+  }
+
+  #mayBeOfAnotherRegion({ term }: Bookmark, { onBookmarkFailure }: TransactionOptions): boolean {
+    const { isMultiRegion } = this.#parts;
+    return isMultiRegion && !!onBookmarkFailure && !this.#shared.history.hasReachedTerm(term);
+  }
+
+  /** A barrier would wait for such a bookmark until its timeout. */
+  async #refuseIfUnreachable(after: Bookmark): Promise<void> {
+    if (await this.isOfAnotherHistory(after, false))
+      throw new ReplicationError("LAGGING", "the bookmark is from a later term than this region's");
   }
 
   /**

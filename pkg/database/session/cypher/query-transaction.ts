@@ -1,7 +1,7 @@
 /** The interface of a Cypher transaction, as the front ends use it. */
 
 import type { JsonObject, Position } from "../../../base/index.js";
-import type { ReadLevel } from "../../../replication/index.js";
+import type { ReadLevel, ReplicationError } from "../../../replication/index.js";
 import type { WriteOptions } from "../../../replication/replicator.js";
 import type { Principal } from "../../service/index.js";
 import type { SessionClient, Viewer } from "../../txn/index.js";
@@ -40,6 +40,13 @@ export interface TransactionOptions
   readonly client?: QueryClient | undefined;
   /** Shown by SHOW TRANSACTIONS. In the stored form. */
   readonly metadata?: JsonObject | undefined;
+  /**
+   * Called if the barrier of BEGIN refuses `after`, or does not reach it. It throws, or returns the
+   * bookmark with which to try again.
+   */
+  readonly onBookmarkFailure?:
+    | ((error: ReplicationError) => Promise<Position | undefined>)
+    | undefined;
   /** Called once, however the transaction ends. */
   readonly onEnd?: (() => void) | undefined;
 }
