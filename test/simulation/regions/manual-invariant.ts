@@ -70,7 +70,9 @@ export function unlistedPairs(
     const writers = [...assignments.map(({ change }) => change), ...(resets.get(key) ?? [])];
     const listed = ids.filter((id) => id.startsWith(prefix)).map((id) => id.split(/[/,]/));
     for (const [at, { change: a, value, mayBeHidden }] of assignments.entries()) {
-      for (const { change: b, value: other, mayBeHidden: alsoHidden } of assignments.slice(at + 1)) {
+      for (const { change: b, value: other, mayBeHidden: alsoHidden } of assignments.slice(
+        at + 1,
+      )) {
         if (value === other || a === b || follows(a, b) || follows(b, a)) continue;
         if (writers.some((writer) => follows(writer, a) !== follows(writer, b))) continue;
         if (mayBeHidden && alsoHidden && deleted.has(key)) continue;
