@@ -368,7 +368,10 @@ describe("a large state", () => {
       expect(hashes).toBe(0);
       await cluster.run(cluster.leader.node.apply(1));
       await cluster.time.advance(6_000);
-      expect(hashes).toBe(cluster.members.length);
+      // A snapshot discards the cached hash too, so that the next comparison vouches for it.
+      const snapshots = cluster.logged("snapshot_saved").length - times.length;
+      expect(hashes).toBeGreaterThanOrEqual(cluster.members.length);
+      expect(hashes).toBeLessThanOrEqual(cluster.members.length + snapshots);
     },
   );
 
