@@ -14,7 +14,7 @@
  */
 
 export type { User } from "../base/user-roles.js";
-export { LEVEL_NEWEST, type LevelFeature } from "./apply/format-level.js";
+export { LEVEL_NEWEST } from "./apply/format-level.js";
 export type { CachedRequest } from "./apply/state-engine.js";
 export { encodeRegionOperation } from "./crdt/codec/region-commands.js";
 export type { Choice } from "./crdt/conflicts/resolve-conflict.js";

@@ -304,7 +304,9 @@ describe("watch", () => {
     expect((await slow.next()).value).toMatchObject({ reason: "behind", state: 11_000 });
     expect(seen).toHaveLength(11_000);
     expect(() => node.watch({ after: -5 })).toThrow("after must be an event");
-    expect(() => node.watch({ from: 5 } as never)).toThrow("from is not an option of this call; use after");
+    expect(() => node.watch({ from: 5 } as never)).toThrow(
+      "from is not an option of this call; use after",
+    );
   });
 
   it("SM-20 SM-22 after a failover that loses a write, watchers are reset and reads go on", async () => {

@@ -228,7 +228,7 @@ export const REFUSALS: readonly Refusal[] = [
       "storage_behind",
       "free_space_unknown",
       "[replication] Refusing writes",
-      "is writable, ${bytesText(free)} free",
+      "bytesText(free)} free",
     ],
     reason: "A write that does not fit is refused; acknowledged ones are in the log.",
     file: "test/guarantees/cases/low-disk.ts",
@@ -337,8 +337,8 @@ export const REFUSALS: readonly Refusal[] = [
   {
     warnings: [
       "transport_rejected",
-      "the certificate in ${path} expires",
-      "the certificate in ${path} expired",
+      "path} expires",
+      "path} expired",
       "is not valid before",
       "its extendedKeyUsage lacks",
     ],

@@ -1,4 +1,5 @@
-import type { Origin } from "../../admin/auth/audit-log.js";
+import type { AuditLog, Origin } from "../../admin/auth/audit-log.js";
+import type { Authenticator } from "../../admin/auth/authentication.js";
 import type { Principal } from "../../admin/auth/principal.js";
 import { stringifyJson } from "../../base/index.js";
 import { type Receipt, ReplicationError, type Replicator } from "../../replication/index.js";
@@ -12,7 +13,6 @@ import {
   toResolution,
 } from "./conflict-resolutions.js";
 import { findOutcome } from "./request-id.js";
-import type { Service } from "./service.js";
 
 /** The program that embeds the database has no principal, and is an administrator. */
 export interface ConflictCaller {
@@ -30,7 +30,7 @@ interface ConflictStatementsDeps {
   /** Undefined unless the node belongs to an active-active region. */
   readonly storage: ConflictStorage | undefined;
   readonly replicator: Replicator;
-  readonly service: Pick<Service, "authenticator" | "audit">;
+  readonly service: { readonly authenticator: Authenticator; readonly audit: AuditLog };
 }
 
 const PAGE_ENTITIES = 1_000;

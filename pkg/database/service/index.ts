@@ -40,7 +40,7 @@ export {
 } from "../../admin/memory/request-memory.js";
 export { Reservation } from "../../admin/memory/reservation.js";
 export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";
-export type { Bookmark, MemberCalls } from "../../replication/index.js";
+export type { MemberCalls } from "../../replication/index.js";
 export {
   type ErrorCode,
   type Health,

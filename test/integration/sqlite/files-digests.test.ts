@@ -67,7 +67,10 @@ it.each(CASES)(
   async (level, text, offset) => {
     const { log, copy, leader, follower, failures, write } = await patchedPair(level);
     corruptReplica(follower, text);
-    expect([await log.scrub(), await copy.scrub()]).toEqual([[], [expect.stringMatching(/corrupt/)]]);
+    expect([await log.scrub(), await copy.scrub()]).toEqual([
+      [],
+      [expect.stringMatching(/corrupt/)],
+    ]);
     await write(offset + 20, "next");
     expect(failures).toMatchObject([{ code: "STORAGE_DAMAGED" }]);
     await copy.replica.restoreFrom(log.replica);
