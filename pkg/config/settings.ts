@@ -409,7 +409,7 @@ export const SETTINGS = {
   "cluster.insecure": setting(
     bool,
     "false",
-    "Allow a non-loopback cluster port without TLS or a secret.",
+    "Admit anyone to the cluster port without TLS or a secret: other machines, and other system users.",
     {
       modes: CLUSTERED,
     },

@@ -25,6 +25,7 @@ export type {
   Listener,
   ListenOptions,
   Network,
+  PeerUser,
   Stream,
   StreamHandlers,
   TlsOptions,

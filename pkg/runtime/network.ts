@@ -64,6 +64,15 @@ export interface StreamHandlers {
   onClose(error?: Error): void;
 }
 
+/**
+ * The system user at the other end of a stream:
+ * - `trusted`: the user of this process, or root.
+ * - `stranger`: another user.
+ * - `unnamed`: a user whom Linux cannot name, as without `/proc`.
+ * - `absent`: no process of this machine holds that end.
+ */
+export type PeerUser = "trusted" | "stranger" | "unnamed" | "absent";
+
 export interface Stream {
   readonly remote: string;
   /**
@@ -71,6 +80,11 @@ export interface Stream {
    * verified it.
    */
   readonly peerNames: readonly string[];
+  /**
+   * Looks up the peer's system user. A network without system users omits it.
+   * @param alsoTrusted - a further user id that counts as trusted
+   */
+  peerUser?(alsoTrusted?: number): Promise<PeerUser>;
   start(handlers: StreamHandlers): void;
   /** Always buffers the bytes; false asks the caller to wait for `onDrain`. */
   write(bytes: Uint8Array): boolean;

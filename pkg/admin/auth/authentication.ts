@@ -608,7 +608,7 @@ export class Authenticator {
 
 function notOwner(): ReplicationError {
   const message =
-    "this node has no credentials configured, so it admits only its own system user and root";
+    "this node has no credentials configured, so it admits only its own system user and root, where Linux can name them";
   const hint = "connect as that user, or set NORNICDB_AUTH=user:password on the node";
   return new ReplicationError("UNAUTHENTICATED", `${message}: ${hint}`);
 }

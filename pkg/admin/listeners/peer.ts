@@ -3,7 +3,7 @@ import type { Awaitable } from "../../base/index.js";
 import { messageOf } from "../../base/message-of.js";
 import { isLoopback } from "../../config/address.js";
 import { ReplicationError } from "../../replication/errors.js";
-import { peerOwner } from "../../runtime/node/socket-owner.js";
+import { peerUser } from "../../runtime/node/socket-owner.js";
 import type { Peer } from "../auth/principal.js";
 
 const verdicts = new WeakMap<Socket, Awaitable<boolean>>();
@@ -15,11 +15,9 @@ export function peerOf(socket: Socket): Peer {
 
 function lookUp(socket: Socket): Awaitable<boolean> {
   if (!isLoopback(socket.localAddress ?? "")) return false;
-  const verdict = peerOwner(socket).then(
-    (owner) => {
-      const isTrusted = owner === "unknown" || owner === 0 || owner === process.geteuid?.();
-      // The addresses of a closed connection may already belong to another one.
-      const isOwner = isTrusted && !socket.destroyed;
+  const verdict = peerUser(socket).then(
+    (user) => {
+      const isOwner = user === "trusted";
       verdicts.set(socket, isOwner);
       return isOwner;
     },

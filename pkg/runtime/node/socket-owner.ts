@@ -1,7 +1,8 @@
-import { closeSync, openSync, readSync } from "node:fs";
+import { closeSync, openSync, readFileSync, readSync } from "node:fs";
 import { isIPv4, type Socket } from "node:net";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { PeerUser } from "../network.js";
 import { codeOf } from "./system-error.js";
 
 /** A user id; `absent` if no process holds the socket; `unknown` if the system does not tell. */
@@ -19,6 +20,10 @@ const SLICE_MS = 2;
 const READ_BYTES = 16 * 1024;
 const ROW = /^ *\d+: (\w+:\w+ \w+:\w+)(?: +\S+){4} +(\d+) +\S+ +(\d+)/gm;
 
+const DEFAULT_OVERFLOW_UID = 65_534;
+/** The number of valid user ids, all of which the initial user namespace maps. */
+const ALL_UIDS = 2 ** 32 - 1;
+
 interface Lookup {
   /** The addresses of the client's socket, as each table would print them. */
   readonly keys: readonly string[];
@@ -31,7 +36,39 @@ let waiting: Lookup[] = [];
 let isScanning = false;
 
 /**
- * Finds the user who owns the other end of an accepted TCP connection, in Linux's socket tables.
+ * Whether the other end of a connection belongs to this process's user or root. Only Linux reveals
+ * that, so every peer is trusted on other systems.
+ * @param alsoTrusted - a further user id
+ * @throws the operating system's error, such as `EMFILE`
+ */
+export async function peerUser(socket: Socket, alsoTrusted?: number): Promise<PeerUser> {
+  const owner = await peerOwner(socket);
+  // The addresses of a closed connection may already belong to another one.
+  if (owner === "absent" || socket.destroyed) return "absent";
+  if (owner === "unknown") return process.platform === "linux" ? "unnamed" : "trusted";
+  if (![0, process.geteuid?.(), alsoTrusted].includes(owner)) return "stranger";
+  return standsForUnmappedUsers(owner) ? "unnamed" : "trusted";
+}
+
+/** A user namespace shows every user that it does not map as the overflow user. */
+function standsForUnmappedUsers(uid: number): boolean {
+  if (uid !== Number(readProc("/proc/sys/kernel/overflowuid") ?? DEFAULT_OVERFLOW_UID))
+    return false;
+  const ranges = readProc("/proc/self/uid_map")?.matchAll(/(\d+)$/gm) ?? [];
+  return [...ranges].reduce((sum, [count]) => sum + Number(count), 0) < ALL_UIDS;
+}
+
+function readProc(path: string): string | undefined {
+  try {
+    return readFileSync(path, "latin1");
+  } catch (error) {
+    if (NO_TABLE.includes(codeOf(error) ?? "")) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Finds the user who owns the other end of a TCP connection, in Linux's socket tables.
  * A scan's cost grows with the number of sockets, so concurrent lookups share one.
  * @throws the operating system's error, such as `EMFILE`
  */

@@ -1,8 +1,9 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { invariant } from "../../base/index.js";
-import type { Stream, StreamHandlers } from "../network.js";
+import type { PeerUser, Stream, StreamHandlers } from "../network.js";
 import { peerNames } from "./peer-names.js";
+import { peerUser } from "./socket-owner.js";
 
 /** Bytes that a socket buffers before `write` returns false. */
 export const BUFFER_BYTES = 256 * 1024;
@@ -42,6 +43,10 @@ export class SocketStream implements Stream {
 
   get pendingBytes(): number {
     return this.#socket.writableLength;
+  }
+
+  peerUser(alsoTrusted?: number): Promise<PeerUser> {
+    return peerUser(this.#socket, alsoTrusted);
   }
 
   start(handlers: StreamHandlers): void {

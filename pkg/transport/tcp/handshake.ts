@@ -10,6 +10,7 @@ import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
 import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
 import { bodyOf, encodeForLink, type Link, type RecordCiphers } from "./link.js";
+import { mustCheckUser, userRefusal } from "./peer-user.js";
 import { derive, RecordCipher, sameBytes, transcriptOf } from "./record-cipher.js";
 
 export const PROTOCOL_VERSION_MIN = 1;
@@ -140,6 +141,20 @@ async function guarded<T>(
     else link.closeAfter(LINGER_MS, message);
     throw new TransportError("REFUSED", message, { reason });
   }
+}
+
+async function checkUser(context: TransportContext, link: Link, isAccepted = true): Promise<void> {
+  const text = await userRefusal(context, link, isAccepted);
+  if (text !== undefined) throw new Refusal("not_authenticated", text);
+}
+
+/**
+ * Checks a dialled connection to a NornicDB node, which has no handshake.
+ * @throws TransportError `REFUSED` or `DISCONNECTED`
+ */
+export async function admitLegacy(context: TransportContext, link: Link): Promise<void> {
+  if (mustCheckUser(context, link))
+    await guarded(context, link, () => checkUser(context, link, false));
 }
 
 /** Cluster names have the same syntax as node ids. */
@@ -354,6 +369,7 @@ export function dialHandshake(
       encrypts: true,
     });
     const reply = await expectFrame(link, MessageType.helloReply, context.tls && CERTIFICATE_HINT);
+    if (mustCheckUser(context, link)) await checkUser(context, link);
     const { peer, cluster } = checkIdentity(context, link, reply.fields);
     if (wanted.peer !== undefined && peer !== wanted.peer) {
       throw new Refusal("wrong_node", `reached node "${peer}", expected "${wanted.peer}"`);
@@ -399,6 +415,7 @@ export function acceptHandshake(
   return guarded(context, link, async () => {
     const { options } = context;
     const body = await nextBody(link);
+    if (mustCheckUser(context, link)) await checkUser(context, link);
     const first = read(body);
     if (options.legacyPeers && first.type <= NORNICDB_TYPE_MAX) return { legacy: body };
     const fields = readFields(first, MessageType.hello);

@@ -13,7 +13,7 @@ import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
 import { parseAddress } from "./address.js";
 import type { TransportContext } from "./context.js";
 import { Dial } from "./dial.js";
-import { dialHandshake, type LaneName, type Session } from "./handshake.js";
+import { admitLegacy, dialHandshake, type LaneName, type Session } from "./handshake.js";
 import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
 import { encodeForLink, isSmallEnough, Link } from "./link.js";
 import { isTlsFailure } from "./tls-failure.js";
@@ -185,7 +185,11 @@ export class Lane {
     if (session === undefined) {
       this.#legacy = true;
       void this.#connect().then(
-        (fresh) => this.#open(fresh, undefined),
+        (fresh) =>
+          admitLegacy(this.#context, fresh).then(
+            () => this.#open(fresh, undefined),
+            (error: TransportError) => this.#lost(error),
+          ),
         (error: Error) => this.#lost(this.#unreachable(error)),
       );
       return;

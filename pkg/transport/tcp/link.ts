@@ -75,6 +75,7 @@ export interface RecordCiphers {
 export class Link {
   readonly remote: string;
   readonly peerNames: readonly string[];
+  readonly peerUser: Stream["peerUser"];
   readonly #context: TransportContext;
   readonly #pingIntervalMs: number;
   readonly #stream: Stream;
@@ -112,6 +113,7 @@ export class Link {
     this.#stream = stream;
     this.remote = stream.remote;
     this.peerNames = stream.peerNames;
+    this.peerUser = stream.peerUser?.bind(stream);
     const open = context.options.legacyPeers === true;
     this.#parser = new FrameParser(open ? FRAME_BYTES_MAX : HANDSHAKE_FRAME_BYTES_MAX);
     stream.start({

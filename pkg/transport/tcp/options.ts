@@ -84,6 +84,10 @@ export interface TransportOptions {
    * Allow running without a secret or verified TLS, so that anyone who reaches the port is trusted.
    */
   readonly insecure?: boolean | undefined;
+  /** Limits `insecure` to peers that run on this machine, as this process's system user or root. */
+  readonly ownerOnly?: boolean | undefined;
+  /** The id of a further user that `ownerOnly` admits, on whose behalf root runs a command. */
+  readonly actsFor?: number | undefined;
   /**
    * Also accept nodes that run NornicDB, the original implementation, which has no handshake.
    * Requires `insecure`.

@@ -22,6 +22,9 @@ export interface ClusterPort extends PeerCredentials {
   readonly listen: Address;
   readonly advertisedHost?: string | undefined;
   readonly insecure: boolean;
+  readonly ownerOnly?: boolean | undefined;
+  /** A command that root runs also trusts the owner of this directory. */
+  readonly dataDir?: string | undefined;
 }
 
 /** The setup of a node in primary/standby mode. */
@@ -187,6 +190,8 @@ export function toPort(config: Config): ClusterPort {
     listen: cluster.bind,
     advertisedHost: cluster.advertise.host,
     insecure: cluster.insecure || !isAuthenticated,
+    ownerOnly: !cluster.insecure,
+    dataDir: config.dataDir,
   };
 }
 

@@ -1,3 +1,4 @@
+import { statSync } from "node:fs";
 import type { PeerAddress, Transport } from "../../replication/ports/index.js";
 import { readRecoveryInfo } from "../../replication/raft/force-recovery.js";
 import type { SkipDeps } from "../../replication/skip/decide-skip.js";
@@ -18,6 +19,12 @@ export interface MembersDeps {
 /** No entry is applied over these connections, so peers of any format level may accept them. */
 const ANY_FORMAT = { current: { level: 1, newest: 2 ** 31 } };
 
+/** Under `sudo`, the members run as the user who owns the data directory. */
+function nodeUserOf({ dataDir }: ClusterPort): number | undefined {
+  if (dataDir === undefined || process.geteuid?.() !== 0) return undefined;
+  return statSync(dataDir, { throwIfNoEntry: false })?.uid;
+}
+
 /** A transport for the requests of a command, outside any replication protocol. */
 export function createCommandTransport(
   system: NodeSystem,
@@ -27,6 +34,7 @@ export function createCommandTransport(
   return createTransport({
     ...system,
     ...port,
+    actsFor: nodeUserOf(port),
     nodeId,
     clusterId,
     logger: silentLogger,

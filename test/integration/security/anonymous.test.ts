@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chownSync } from "node:fs";
 import neo4j from "neo4j-driver";
@@ -11,35 +10,21 @@ import { createHttpServer } from "../../../pkg/database/frontend/http/index.js";
 import { silentLogger } from "../../../pkg/runtime/index.js";
 import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
 import { handshake, send, startServingNode, testDirectory } from "../../harness/access.js";
+import { asAnotherUser, NOBODY } from "../../harness/another-user.js";
 import { startContained } from "../../harness/faults/containers.js";
 import { httpRequest } from "../../harness/http-request.js";
 import { openGraph, openReplicator } from "../../harness/library.js";
-import { NORNICD } from "../../harness/nornicd.js";
+import { NORNICD, startNornicd } from "../../harness/nornicd.js";
 import { requires } from "../../harness/prerequisites.js";
 import { RaftCluster } from "../../harness/raft-cluster.js";
 import { ACCEPTED, ALL_PROTOCOLS, signIn, sqlClient } from "../../harness/users.js";
 import { run } from "../../support/nornicctl.js";
 import { createTestService } from "../../support/service.js";
 
-const NOBODY = 65_534;
 const PASSWORD = "password-of-ops";
 const CREATE = `CREATE USER ops SET PASSWORD '${PASSWORD}' CHANGE NOT REQUIRED`;
 const GRANT = "GRANT ROLE admin TO ops";
 const UNAUTHORIZED = "Neo.ClientError.Security.Unauthorized";
-
-const RELAY = `const net = require("node:net");
-const server = net.createServer((client) => {
-  const node = net.connect(process.argv[1], "127.0.0.1");
-  for (const [from, to] of [[client, node], [node, client]]) from.on("error", () => to.destroy()).pipe(to);
-}).listen(0, "127.0.0.1", () => console.log(server.address().port));`;
-
-/** A URL whose connections reach `url` from a process of another system user. */
-async function asAnotherUser(url: string, uid = NOBODY): Promise<string> {
-  const { protocol, port } = new URL(url);
-  const relay = spawn(process.execPath, ["-e", RELAY, port], { uid, cwd: "/", env: {} });
-  onTestFinished(() => void relay.kill("SIGKILL"));
-  return `${protocol}//127.0.0.1:${Number(String(await once(relay.stdout, "data")))}`;
-}
 
 const query = async (url: string, statement: string) =>
   (await send("POST", `${url}/query`, JSON.stringify({ statement }))).status;
@@ -100,12 +85,23 @@ describe("SV-11 another system user", { ...requires("linux", "root"), timeout: 6
   });
 
   it("is refused by a node that admits its own user and root", requires("namespaces"), async () => {
-    const [own, dataDir] = [10_001, testDirectory()];
+    // Outside a user namespace, the overflow user is a user like any other.
+    const [own, dataDir] = [NOBODY, testDirectory()];
     chownSync(dataDir, own, own);
     const node = await startContained({ dataDir }, `${own}`);
     onTestFinished(async () => void (await node.kill("SIGTERM")));
-    const urls = await Promise.all([own, 0, NOBODY].map((uid) => asAnotherUser(node.url, uid)));
+    const urls = await Promise.all([own, 0, 10_001].map((uid) => asAnotherUser(node.url, uid)));
     expect(await Promise.all(urls.map((url) => query(url, "RETURN 1")))).toEqual([200, 200, 401]);
+  });
+
+  it.for([
+    ["without /proc", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$0" "$@"'],
+    ["as the overflow user of a user namespace", "--user", `--map-user=${NOBODY}`],
+  ])("is refused by a node that runs %s", requires("namespaces"), async ([, ...options]) => {
+    const wrapper = ["unshare", ...options];
+    const node = await startNornicd({ dataDir: testDirectory(), wrapper });
+    onTestFinished(async () => void (await node.kill("SIGKILL")));
+    expect(await query(await asAnotherUser(node.url, 10_001), "RETURN 1")).toBe(401);
   });
 
   it("is refused by the listener for libSQL clients", async () => {
