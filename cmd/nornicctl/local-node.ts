@@ -25,7 +25,8 @@ export async function localEndpoint(
 ): Promise<string | undefined> {
   let config: Config;
   try {
-    ({ config } = loadApplicationSettings({ env, file, flags: { "data-dir": dataDir } }));
+    const flags = { "data-dir": dataDir };
+    ({ config } = loadApplicationSettings({ env, file, flags, isCommand: true }));
   } catch (error) {
     // A caller that may use the node's address need not be able to read its secrets.
     if (error instanceof ConfigError && !usesOnlySocket) return undefined;

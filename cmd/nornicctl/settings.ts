@@ -9,12 +9,20 @@ export interface SettingsOptions {
   readonly dataDir?: string | undefined;
 }
 
-/** @throws ConfigError listing every problem */
-export function settingsFrom({ config, dataDir }: SettingsOptions, io: Io): LoadedConfig {
+/**
+ * @param isCommand - false to check the settings as the start of a node does
+ * @throws ConfigError listing every problem
+ */
+export function settingsFrom(
+  { config, dataDir }: SettingsOptions,
+  io: Io,
+  isCommand = true,
+): LoadedConfig {
   const loaded = loadApplicationSettings({
     env: io.env,
     flags: { "data-dir": dataDir },
     file: config,
+    isCommand,
   });
   io.onExit?.(() => chownToDirectoryOwner(directoriesOf(loaded)));
   return loaded;

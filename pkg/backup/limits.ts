@@ -35,6 +35,10 @@ export const BACKUP_LIMITS = {
   setupIdleMs: 10_000,
   /** How long a restarted owner of a backup refuses writes while it checks that it still is. */
   admissionMsMax: 5_000,
+  /** How long a restart waits for the backup's first response. It then starts without its checks. */
+  startResponseMs: 5_000,
+  /** The same for the listing of a backup that has responded. */
+  startListingMs: 30_000,
   /** How long the start of a restored node waits for its reservation. It then serves reads. */
   takeoverMsMax: 60_000,
   /** A node that still leads this long after a later leader has appeared is in another group. */

@@ -11,8 +11,8 @@ export const OTHER_VARIABLES = [
   "NORNICDB_TOKEN",
 ];
 
-/** Kubernetes injects these for a service named nornicdb or nornicdb-cluster. */
-const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP)(_\w+)?$/;
+/** Kubernetes injects these for each service whose name begins with nornicdb. */
+const SERVICE_LINK = /_SERVICE_HOST$|_SERVICE_PORT(_[A-Z0-9_]+)?$|_PORT_\d+_(TCP|UDP|SCTP)(_\w+)?$/;
 
 /** `node --env-file` can include whitespace and preceding comment lines in a variable's name. */
 const PADDED_NAME = /^\s*(?:export\s+)?(NORNICDB_\S*)\s*$/im;
@@ -43,5 +43,5 @@ export function nodeVariables(env: Environment): string[] {
 }
 
 function isServiceLink(variable: string, text: string): boolean {
-  return SERVICE_LINK.test(variable) || (/_PORT$/.test(variable) && /^(tcp|udp):/.test(text));
+  return SERVICE_LINK.test(variable) || (/_PORT$/.test(variable) && /^(tcp|udp|sctp):/.test(text));
 }

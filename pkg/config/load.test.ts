@@ -114,7 +114,7 @@ function read(name: SettingName, options: LoadOptions): unknown {
   if (files.length > 0) others[`${section}.enabled`] = "true";
   for (const file of files) if (file !== name) others[file] = "f";
   if (name.startsWith("cluster.previous_secret")) others["cluster.secret"] = "x".repeat(16);
-  if (name === "backup.restore_if_empty") others["backup.url"] = "file:///backup";
+  if (name.startsWith("backup.") && name !== "backup.url") others["backup.url"] = "file:///backup";
   if (PEER_SETTINGS.includes(name)) others["cluster.mode"] ??= "standalone";
   if (name === "admin.advertise_addr") others["admin.addr"] = "127.0.0.1:7475";
   return loadConfig({ ...options, overrides: { ...others, ...options.overrides } }).values[name];
@@ -153,7 +153,7 @@ describe.each(SETTING_NAMES.map((name) => ({ name })))("$name", ({ name }) => {
 });
 
 describe("loadConfig", () => {
-  it("checks the settings of a bucket, and warns of unused backup settings", () => {
+  it("checks the settings of a bucket", () => {
     const rejected = (s3: Record<string, string>) => {
       const env: Record<string, string> = { NORNICDB_BACKUP_URL: "s3://bucket/prefix" };
       for (const [key, value] of Object.entries(s3)) env[`NORNICDB_BACKUP_S3_${key}`] = value;
@@ -164,8 +164,21 @@ describe("loadConfig", () => {
     expect(
       rejected({ ENDPOINT, ACCESS_KEY_ID: "a", ADDRESSING: "virtual", KMS_KEY_ID: "k" }).sort(),
     ).toEqual(["ADDRESSING", "KMS_KEY_ID", "SECRET_ACCESS_KEY"]);
-    const { warnings } = loadConfig({ env: { NORNICDB_BACKUP_RETENTION: "1h" } });
-    expect(renderProblems(warnings)).toContain("has no effect without NORNICDB_BACKUP_URL");
+  });
+
+  it("CF-38 refuses a backup setting without a URL from every source, except for a command", () => {
+    for (const options of [
+      { env: { NORNICDB_BACKUP_S3_ENDPOINT: "http://127.0.0.1:1" } },
+      { env: { NORNICDB_BACKUP_ENCRYPTION_KEY_FILE: "backup.key" } },
+      { overrides: { "backup.restore_if_empty": true } },
+      { file: { path: "n.yaml", text: "backup: {retention: 1h}" } },
+    ]) {
+      expect(problemsOf(options)).toMatchObject([
+        { sentence: expect.stringContaining("there would be no backup") },
+      ]);
+      expect(loadConfig({ ...options, isCommand: true }).config.backup.url).toBeNull();
+    }
+    expect(problemsOf({ env: { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "false" } })).toEqual([]);
   });
 
   it("a flag overrides the environment, and an option overrides a flag (FC-162)", () => {
@@ -208,11 +221,23 @@ describe("loadConfig", () => {
     expect(problemsOf({ flags: { nodeid: "x" } })[0]?.nearest).toBe("node-id");
   });
 
-  it("rejects another NORNICDB_ variable if it looks like a typo, and warns otherwise", () => {
-    expect(problemsOf({ env: { NORNICDB_HTTP_ADRR: "x" } })).toHaveLength(1);
-    const { warnings } = loadConfig({ env: { NORNICDB_EMBEDDING_MODEL: "x" } });
-    expect(warnings.map((warning) => warning.setting)).toEqual(["NORNICDB_EMBEDDING_MODEL"]);
+  it("CF-38 refuses an unknown variable, except those of NornicDB and Kubernetes", () => {
+    for (const name of ["HTTP_ADRR", "BACKUP_DIR", "ENCRYPTION_KEY_FILE", "S3_BUCKET", "PORT", "X"])
+      expect(problemsOf({ env: { [`NORNICDB_${name}`]: "1" } })).toMatchObject([
+        { setting: `NORNICDB_${name}` },
+      ]);
+    for (const name of ["EMBEDDING_MODEL", "BOLT_PORT", "ENCRYPTION_ENABLED", "NO_AUTH"]) {
+      const { warnings } = loadConfig({ env: { [`NORNICDB_${name}`]: "1" } });
+      expect(warnings).toMatchObject([{ setting: `NORNICDB_${name}` }]);
+    }
     const links = {
+      NORNICDB_SERVICE_HOST: "127.0.0.1",
+      NORNICDB_SERVICE_PORT_BOLT: "7687",
+      NORNICDB_PORT: "tcp://127.0.0.1:7687",
+      NORNICDB_PORT_7687_TCP: "tcp://127.0.0.1:7687",
+      NORNICDB_HEADLESS_SERVICE_PORT: "7687",
+      NORNICDB_HEADLESS_PORT_7687_TCP_PROTO: "tcp",
+      NORNICDB_BACKUP_PORT: "tcp://127.0.0.1:8333",
       NORNICDB_CLUSTER_SERVICE_HOST: "10.0.0.1",
       NORNICDB_CLUSTER_PORT: "tcp://10.0.0.1:7688",
       NORNICDB_CLUSTER_PORT_7688_TCP_ADDR: "10.0.0.1",

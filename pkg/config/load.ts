@@ -4,7 +4,8 @@ import { sh } from "../base/shell.js";
 import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
 import { buildConfig, type Config } from "./config.js";
 import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
-import { whyModeNeeded, whyNoEffect } from "./no-effect.js";
+import { whyModeNeeded, whyNoEffect, whyUrlNeeded } from "./no-effect.js";
+import { isNornicdbVariable } from "./nornicdb-variables.js";
 import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.js";
 import { hasPlaceholder } from "./placeholders.js";
 import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.js";
@@ -42,6 +43,11 @@ export interface LoadOptions {
    * exactly one external address, that address is advertised to peers.
    */
   readonly interfaces?: readonly string[];
+}
+
+export interface Purpose {
+  /** A command starts no node, and may use the backup's key and credentials with a URL of its own. */
+  readonly isCommand?: boolean | undefined;
 }
 
 export interface Origin {
@@ -90,7 +96,10 @@ export function reloadConfig(
  * @param locate - finds this machine for `cluster.node_from_peers`
  * @throws ConfigError listing every problem
  */
-export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWHERE): LoadedConfig {
+export function loadConfig(
+  options: LoadOptions & Purpose = {},
+  locate: LocateHosts = NOWHERE,
+): LoadedConfig {
   const sources: Sources = { given: new Map(), problems: [], warnings: [] };
   collectFile(options, sources);
   collectEnvironment(options, sources);
@@ -114,7 +123,9 @@ export function loadConfig(options: LoadOptions = {}, locate: LocateHosts = NOWH
   for (const setting of sources.given.keys()) {
     const sentence = invalid.has(setting) ? undefined : whyNoEffect(setting, values);
     if (sentence === undefined) continue;
-    const refusal = sources.given.has("cluster.mode") ? undefined : whyModeNeeded(setting, values);
+    const refusal =
+      (sources.given.has("cluster.mode") ? undefined : whyModeNeeded(setting, values)) ??
+      (options.isCommand || invalid.has("backup.url") ? undefined : whyUrlNeeded(setting, values));
     (refusal ? sources.problems : sources.warnings).push(about(setting, refusal ?? sentence));
   }
   const advertise = advertisedAddress(values, options.interfaces ?? []);
@@ -238,12 +249,11 @@ function collectEnvironment(options: LoadOptions, sources: Sources): void {
       given.set(setting, { text, origin: { source: "environment", detail: variable } });
     } else if (Object.hasOwn(VARIABLE_ALIASES, variable)) {
       others.push(variable);
+    } else if (isNornicdbVariable(variable)) {
+      warnings.push(problemOf(variable, "is a setting of NornicDB, and has no effect here"));
     } else if (!OTHER_VARIABLES.includes(variable)) {
-      const problem = unknown(variable, known, "variable");
-      const ours = variable.toUpperCase().startsWith("NORNICDB_CLUSTER_");
-      const refused =
-        ours || RENAMED.has(variable) || isMisspelling(variable.toUpperCase(), problem.nearest!);
-      (refused ? problems : warnings).push(problem);
+      const { sentence, ...problem } = unknown(variable, known, "variable");
+      problems.push({ ...problem, sentence: `${sentence} Correct it, or unset it` });
     }
   }
   for (const variable of others) collectAlias(variable, variables.get(variable) ?? "", sources);

@@ -23,6 +23,12 @@ export function whyModeNeeded(name: SettingName, v: Values): string | undefined 
   return `is set, but NORNICDB_CLUSTER_MODE (cluster.mode) is not, so this node would run alone; set the mode (${modes}), or set standalone to ignore this setting`;
 }
 
+/** CF-38: returns why the start is refused, if a setting without effect suggests a backup. */
+export function whyUrlNeeded(name: SettingName, v: Values): string | undefined {
+  if (v.witness || !name.startsWith("backup.") || v["backup.url"] !== null) return undefined;
+  return "is set, but NORNICDB_BACKUP_URL (backup.url) is not, so there would be no backup; set the URL, or unset this setting";
+}
+
 /**
  * Returns a warning if the setting is set but has no effect, for example in the configured mode
  * (rule CF-26); otherwise undefined. A setting at its default value never gets a warning.

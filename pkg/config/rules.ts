@@ -51,13 +51,10 @@ function checkBackup(v: Values, report: Report): void {
     if (v[secret] !== null && v[`${secret}_file`] !== null)
       report(`${secret}_file`, `is set together with ${name(secret)}; keep one`);
   }
-  if (v["backup.restore_if_empty"]) {
-    if (v.witness || (v["cluster.mode"] === "multi_region" && !v["cluster.primary_region"])) {
-      const text = "does not apply to a witness, or to a region, which copies the others. Unset it";
-      report("backup.restore_if_empty", text);
-    } else if (v["backup.url"] === null) {
-      report("backup.restore_if_empty", `needs ${name("backup.url")}`);
-    }
+  const isRegion = v["cluster.mode"] === "multi_region" && !v["cluster.primary_region"];
+  if (v["backup.restore_if_empty"] && (v.witness || isRegion)) {
+    const text = "does not apply to a witness, or to a region, which copies the others. Unset it";
+    report("backup.restore_if_empty", text);
   }
   if (!v.witness && v["backup.url"]?.startsWith("s3:")) checkBucket(v, report);
 }

@@ -69,6 +69,7 @@ const table = (stateFiles: readonly FilePattern[]): readonly FileGroup[] => [
       "failover-pause.json",
       "promise.json",
       FILES.backupVolume,
+      "backup-encrypted.json",
       "verification",
     ],
   },

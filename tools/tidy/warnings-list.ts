@@ -111,7 +111,6 @@ export const HARMLESS: Readonly<Record<string, string>> = {
 
   // Listeners and resources
   bolt_off: "The node serves no Bolt, and advertises none.",
-  port_not_shared: "Each worker's node has its own port, so no port answers for two nodes.",
   memory_pressure: RESOURCES,
   query_thread_lost: RESOURCES,
   read_cache_full: RESOURCES,
@@ -379,7 +378,7 @@ const UNEQUAL = "The user gave the members different settings.";
 const NOT_APPLIED = "The user changed a setting, and has not restarted or reloaded the node.";
 const SECOND_WRITER = "The user gave two instances the same backup URL.";
 const BACKUP =
-  "The user placed the backup in the data directory, changed its key or removed parts.";
+  "The user placed the backup in the data directory, replaced its key or removed parts.";
 const PAST_THE_NODE = "The user let another program write to the file.";
 
 /** Which explicit choice causes the warning. */
@@ -453,7 +452,7 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   'report("cluster.ha.sync_fallback"': UNUSED,
   "isUsed ? undefined : true": UNUSED,
   "only its tokens are accepted": "The user set both; the password admits nobody.",
-  "(refused ? problems : warnings)": "The user set an unknown variable.",
+  "is a setting of NornicDB": "The user set a variable of NornicDB.",
 
   // Imports and exports
   "--header replaces line": "--header.",

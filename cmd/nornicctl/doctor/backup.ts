@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { isEncrypted, KEY_REMEDY } from "../../../pkg/backup/encryption.js";
 import { BackupError } from "../../../pkg/backup/errors.js";
 import { leftBehindText, writesLeftBehind } from "../../../pkg/backup/left-behind.js";
 import { planRecovery } from "../../../pkg/backup/recovery/plan.js";
@@ -62,6 +63,10 @@ async function checkStore(config: Config, url: string): Promise<readonly Finding
     // The node creates the directories that are missing.
     if (s3 === undefined) accessSync(nearestExistingDirectory(fileURLToPath(url)), constants.W_OK);
     if (catalog.histories.length === 0) return [warn(`${url} has no backup yet`)];
+    if (!repository.isEncrypted && (await isEncrypted(catalog, repository))) {
+      const detail = `${url} is encrypted, and no key is set`;
+      return [{ name, status: "fail", detail, next: KEY_REMEDY }];
+    }
     const history = chooseHistory(catalog, url, {});
     const { index, timeMs } = history.end;
     await originOf(planRecovery(history, index), repository);

@@ -49,7 +49,7 @@ export async function runChecks(
 }
 
 function settingsOf(options: SettingsOptions, io: Io): LoadedConfig {
-  const loaded = settingsFrom(options, io);
+  const loaded = settingsFrom(options, io, false);
   if (loaded.config.witness || !holdsLeases(loaded.config)) return loaded;
   return settingsFrom(options, { ...io, env: { ...io.env, NORNICDB_WITNESS: "true" } });
 }

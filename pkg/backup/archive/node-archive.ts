@@ -12,6 +12,7 @@ import type { RuntimeDeps } from "../../runtime/index.js";
 import { commandOf, digestHash, packEntries } from "../entry-codec.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import type { ClaimFile } from "../ownership/claim-file.js";
+import type { LagTest } from "../ownership/outdated.js";
 import { Activation } from "./activation.js";
 import type { CompletionFile } from "./completion-file.js";
 import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
@@ -48,6 +49,10 @@ export interface NodeArchiveDeps extends RuntimeDeps {
   readonly digest?: (() => Promise<Digest | undefined>) | undefined;
   /** BK-17: whether the node refuses writes while it does not own the backup. */
   readonly requiresOwnership: boolean;
+  /** Whether an outdated log catches up without the backup, as that of a region does. */
+  readonly copiesRegions: boolean;
+  /** Set for a member that was behind the backup when it started. */
+  readonly lagAtStart: LagTest | undefined;
   /** Set if an instance on an empty disk may replace this node. */
   readonly claimFile: ClaimFile | undefined;
   readonly startArchiver: (source: ArchiveSource) => RunningArchiver;
@@ -72,6 +77,8 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   #uploadedIndex = 0;
   readonly #ownershipKnown: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   #isClosed = false;
+  /** Decides about the writes of a new leader until the archiver has admitted or refused it. */
+  #lags: LagTest | undefined;
   /** When the backup last held every committed write, or else when it was first configured. */
   #completeAtMs: number;
   #savedAtMs: number | undefined;
@@ -80,6 +87,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
 
   constructor(deps: NodeArchiveDeps) {
     this.#deps = deps;
+    this.#lags = deps.lagAtStart;
     this.#startedAtMs = deps.clock.wallMs();
     this.#savedAtMs = deps.completionFile.read();
     this.#completeAtMs = this.#savedAtMs ?? this.#startedAtMs;
@@ -108,8 +116,16 @@ export class NodeArchive implements LogArchive, ArchiveSource {
   }
 
   writeRefusal(): string | undefined {
-    const { refusal } = this.#activation;
-    return refusal && this.#deps.requiresOwnership && this.#isResponsible() ? refusal : undefined;
+    const { refusal, permit } = this.#activation;
+    const { requiresOwnership, copiesRegions, history } = this.#deps;
+    // BK-33: each write would fork the database further from its backup.
+    const refuses = requiresOwnership || (permit.isOutdated === true && !copiesRegions);
+    if (refusal && refuses) return this.#isResponsible() ? refusal : undefined;
+    if (this.#lags === undefined || copiesRegions || !this.#isResponsible()) return undefined;
+    if (this.#lags(history.withOpenTimeline()))
+      return "this node accepts no writes, because its data is older than its backup";
+    this.#lags = undefined;
+    return undefined;
   }
 
   get holdsWrites(): boolean {
@@ -310,6 +326,7 @@ export class NodeArchive implements LogArchive, ArchiveSource {
     this.#uploadedIndex = Math.max(this.#uploadedIndex, archived?.index ?? 0);
     if (!this.#isClosed)
       this.#activation.update(permit ?? this.#activation.permit, error ?? undefined);
+    if (archived || permit?.ownership === "refused") this.#lags = undefined;
     if (permit !== undefined || error !== null) this.#ownershipKnown.resolve();
     this.#reportedAtMs = this.#deps.clock.monotonicMs();
     this.#completeAtMs = progress.completeAtMs ?? this.#completeAtMs;

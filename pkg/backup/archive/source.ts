@@ -40,6 +40,8 @@ export interface PackedRange extends Omit<Range, "timeMs"> {
 export interface WritePermit extends Pick<BackupHealth, "ownership" | "replaceWith"> {
   /** Why the node does not own the backup. */
   readonly refusal?: string;
+  /** Whether the backup has newer entries of the node's own database. */
+  readonly isOutdated?: boolean;
   /** Whether writes wait until the node has activated its timeline. */
   readonly holdsWrites?: boolean;
 }

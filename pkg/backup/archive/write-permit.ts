@@ -21,9 +21,9 @@ export function permitOf(
   failure: RoundFailure | undefined,
 ): WritePermit | undefined {
   if (failure?.refusal !== undefined) {
-    const { message, replaceWith } = failure.refusal;
+    const { message, replaceWith, isOutdated } = failure.refusal;
     const ownership = state?.phase.name === "replaced" ? "replaced" : "refused";
-    return { ownership, refusal: message, replaceWith };
+    return { ownership, refusal: message, replaceWith, isOutdated };
   }
   const access = state === undefined ? "accept" : HANDOVER_RULES.writeAccess(state);
   if (access === "unchanged") return undefined;

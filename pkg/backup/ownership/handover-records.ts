@@ -16,7 +16,7 @@ export interface RecordDeps {
   readonly random: Random;
 }
 
-/** An owner of version 0.5.0 keeps waiting while a record with this prefix changes. */
+/** Distinguishes a successor's signals from an owner's record, which starts with its timeline. */
 const SUCCESSOR_PREFIX = "-";
 const HEARTBEAT_SUFFIX = "/0";
 /** A pessimistic estimate. A restore runs the application's code, which can block its thread. */
@@ -70,14 +70,12 @@ export function readmissionOf(
   const theirs = writer.identity.history.timelines.at(-1);
   return {
     latest: timelines.find(({ id }) => id === writer.id) as TimelineRecord,
-    lastOwn: timelines.findLast(({ isOwn, isActivated }) => isOwn && isActivated),
-    isLogEmpty: own.last === 0,
     followsLatest: own.timelines.some(({ id }) => id === theirs?.id),
     isLatestRestored: theirs?.cause === "restore" && theirs.term > lastTermOf(own),
   };
 }
 
-/** The objects through which instances communicate. They are those of version 0.5.0. */
+/** The objects through which instances communicate. */
 export class HandoverRecords {
   readonly #deps: RecordDeps;
   readonly #isOwn: IsOwn;

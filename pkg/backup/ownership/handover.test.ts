@@ -25,7 +25,7 @@ describe("the claim file", () => {
   it.each([FIRST, undefined])("keeps the grant %s, for its own backup only", async (granted) => {
     const backup = new StagedBackup();
     const { file } = backup.claimant;
-    await backup.finish(file.write({ ...CLAIM, granted }, backup.deps().random));
+    await backup.finish(file.write({ ...CLAIM, granted }));
     expect(file.read()).toMatchObject({ ...CLAIM, granted });
     expect(new ClaimFile(backup.disk, "/data", "memory://other").read()).toBeUndefined();
   });
@@ -38,19 +38,15 @@ describe("the claim file", () => {
 
   it.each([
     ["claiming", "own-disk"],
-    ["claiming", undefined],
+    ["replaced", undefined],
     ["replaced", "other-disk"],
-  ])(
-    "BK-21 leaves a node %s after an activation with its suffix by the disk %s",
-    async (name, disk) => {
-      const backup = await backupOf(identityOf(ORIGINAL), identityOf(ORIGINAL, {}, disk));
-      const random = { ...backup.deps().random, bytes: () => new Uint8Array(4) };
-      await backup.finish(backup.claimant.file.write(CLAIM, random as never));
-      const handover = new Handover(backup.deps(), backup.claimant);
-      await handover.survey();
-      expect(handover.state.phase.name).toBe(name);
-    },
-  );
+  ])("BK-21 leaves a node %s after an activation by the disk %s", async (name, disk) => {
+    const backup = await backupOf(identityOf(ORIGINAL), identityOf(ORIGINAL, {}, disk));
+    await backup.finish(backup.claimant.file.write(CLAIM));
+    const handover = new Handover(backup.deps(), backup.claimant);
+    await handover.survey();
+    expect(handover.state.phase.name).toBe(name);
+  });
 });
 
 describe("handover records", () => {

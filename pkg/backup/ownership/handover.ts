@@ -67,8 +67,9 @@ export class Handover {
     this.#deps = deps;
     this.#file = claimant?.file;
     this.state = claimant === undefined ? EMPTY_NODE : startingState(claim);
-    this.#records = new HandoverRecords(deps, (id, writer) =>
-      writer === undefined ? id.endsWith(`-${claim?.suffix}`) : writer === claimant?.id,
+    this.#records = new HandoverRecords(
+      deps,
+      (_, writer) => writer !== undefined && writer === claimant?.id,
     );
   }
 
@@ -91,7 +92,7 @@ export class Handover {
   }
 
   #perform(effect: OwnershipEffect): Promise<void> | undefined {
-    const { logger, random, repository } = this.#deps;
+    const { logger, repository } = this.#deps;
     switch (effect.kind) {
       case "probe":
         return this.#records.signal("probe");
@@ -103,7 +104,7 @@ export class Handover {
         return this.#records.write(handoverName(effect.timeline, "released"));
       case "saveClaim":
         // A full disk must not prevent the node's replacement. The file matters only after a restart.
-        return this.#file?.write(effect.claim, random).catch(() => {});
+        return this.#file?.write(effect.claim).catch(() => {});
       case "removeClaim":
         return this.#file?.remove();
       case "log":

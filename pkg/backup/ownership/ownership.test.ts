@@ -186,17 +186,6 @@ describe("BK-21 a restarted owner", () => {
     expect(await restart(backup, EMPTY)).toBe("command");
   });
 
-  it("without data is refused after both the request and the timeline of an empty successor", async () => {
-    const backup = await backupOf(identityOf(EMPTY, {}, "own-disk"));
-    await backup.record(FIRST, "requested");
-    expect(await restart(backup, EMPTY)).toBe("continuation");
-    await backup.add(identityOf({ ...FOREIGN, last: 0 }));
-    expect(await restart(backup, EMPTY)).toMatch(REPLACED);
-    expect(await restart(backup, ORIGINAL)).toBe("continuation");
-    backup.remove(/requested/);
-    expect(await restart(backup, EMPTY)).toBe("continuation");
-  });
-
   it("is offered backup replace, unlike a successor that has acknowledged nothing", async () => {
     const node = nodeOf(new StagedBackup(), ORIGINAL);
     await expect(node.refuseReplaced(FIRST, true)).rejects.toThrow("backup replace");

@@ -3,6 +3,7 @@ import type { History as LogHistory, Relation } from "../../replication/history/
 import { supersededSide } from "../../replication/history/supersession.js";
 import type { TimelineDeps } from "../archive/timeline-writer.js";
 import { type Catalog, type History, isUnused } from "../catalog.js";
+import { isEncrypted, KEY_REMEDY } from "../encryption.js";
 import type { Identity, RestoredFrom } from "../identity.js";
 import { BACKUP_LIMITS } from "../limits.js";
 import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
@@ -11,6 +12,7 @@ import { isSibling } from "./contest.js";
 import { HANDOVER_RULES } from "./core/rules.js";
 import type { Claimant } from "./handover.js";
 import { readmissionOf, timelinesOf } from "./handover-records.js";
+import { isOutdated } from "./outdated.js";
 import { isRestoredFrom, relationTo } from "./relation.js";
 import { closeRequest, isRequested } from "./replacement.js";
 import { BACKUP_RULES, lastTermOf } from "./rules.js";
@@ -32,13 +34,17 @@ export interface OwnershipDeps extends TimelineDeps {
   readonly claimant?: Claimant | undefined;
 }
 
-/** The backup belongs to another history. The message names the remedy. */
+/** The backup belongs to another history, or needs a key. The message names the remedy. */
 export class NotOwner extends Error {
   override readonly name = "NotOwner";
-  /** @param replaceWith - the id for `backup replace`, if that is a remedy */
+  /**
+   * @param replaceWith - the id for `backup replace`, if that is a remedy
+   * @param isOutdated - whether the backup has newer entries of the node's own database
+   */
   constructor(
     message: string,
     readonly replaceWith?: string,
+    readonly isOutdated = false,
   ) {
     super(message);
   }
@@ -99,6 +105,11 @@ export class Ownership {
     const isCurrent = stored !== undefined && this.#seen > stored.directory;
     const manifest = maySummarize && isCurrent ? stored : stored && { ...stored, cursor: null };
     const { catalog, isSummarized } = await recentCatalog(repository, manifest);
+    // BK-32: no right permits this, not even that of `backup replace`.
+    if (!repository.isEncrypted && (await isEncrypted(catalog, repository)))
+      throw new NotOwner(
+        `this node's writes are not backed up, because the backup is encrypted, and no key is set. Restart the node after you ${KEY_REMEDY}`,
+      );
     const history = await source.history();
     if (!hasClaim) await this.takeCommand(catalog);
     const right = this.#pending ?? (await this.#rightTo(catalog, history));
@@ -180,7 +191,8 @@ export class Ownership {
       !status.isLeader && relation.kind !== "foreign" && lastTermOf(current.log) > this.term;
     if (!isSucceeded && catalog.histories.every(isUnused)) return "vacancy";
     if (isSibling(current, own, relation, status)) this.#beginContest(current.identity, own);
-    return this.#refuse(describe(relation, current), own);
+    const { restoredFrom } = this.#deps;
+    return this.#refuse(describe(relation, current), own, isOutdated(own, catalog, restoredFrom));
   }
 
   async #isRestored(catalog: Catalog, own: LogHistory, relation: Relation): Promise<boolean> {
@@ -198,13 +210,14 @@ export class Ownership {
     return false;
   }
 
-  async #refuse(cause: string, own: LogHistory): Promise<never> {
+  async #refuse(cause: string, own: LogHistory, outdated = false): Promise<never> {
     await this.#recordContest();
     const { url } = this.#deps.repository.store;
     const id = own.timelines.findLast((one) => one.id !== null)?.id;
     throw new NotOwner(
       `this node's writes are not backed up, because the backup belongs to another history: ${cause}. Set another NORNICDB_BACKUP_URL, or stop the node and run nornicctl restore --force (nornicctl doctor names the steps for other members), or make this node's data the current history: ${sh`nornicctl backup replace --from ${url} --with ${id ?? "TIMELINE"}`}`,
       id ?? undefined,
+      outdated,
     );
   }
 

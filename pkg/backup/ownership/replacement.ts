@@ -7,7 +7,21 @@ import { versionPrefix } from "../stores/write-once-store.js";
 const POLL_MS = 250;
 /** A refused node lists the backup after a pause that grows with the duration of a listing. */
 const POLLS_MAX = 80;
-const HINT = "copy the command from nornicctl status on the running leader";
+const HINT =
+  "copy the command from nornicctl status on the running leader, or from the error of a refused start, and run that one with the node's settings";
+
+/**
+ * Leaves a request for the node that has the timeline `id` in its log. A stopped node accepts it at
+ * its next start.
+ * @throws BackupError `BACKUP_TARGET` if the id is malformed
+ */
+export async function openRequest(repository: Repository, id: string): Promise<void> {
+  const name = replacementName(id);
+  if (parseReplacementName(name) === undefined)
+    throw new BackupError("BACKUP_TARGET", `${id} is not an id of 16 hexadecimal digits`, HINT);
+  const isRepeated = (await repository.store.list({ prefix: name })).length > 0;
+  await (isRepeated ? repository.writeOnce() : repository).writePlain(name, {});
+}
 
 /**
  * Asks the refused node that has the timeline `id` in its log to replace the current history. The
@@ -19,11 +33,7 @@ export async function requestReplacement(
   id: string,
   timers: Timers,
 ): Promise<void> {
-  const name = replacementName(id);
-  if (parseReplacementName(name) === undefined)
-    throw new BackupError("BACKUP_TARGET", `${id} is not an id of 16 hexadecimal digits`, HINT);
-  const isRepeated = (await repository.store.list({ prefix: name })).length > 0;
-  await (isRepeated ? repository.writeOnce() : repository).writePlain(name, {});
+  await openRequest(repository, id);
   let isOpen = true;
   try {
     for (let polls = 0; polls < POLLS_MAX; polls += 1) {

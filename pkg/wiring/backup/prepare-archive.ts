@@ -19,6 +19,7 @@ import { readRestoredFrom } from "../restore/restored-from.js";
 import { ArchiverThread } from "./archiver-thread.js";
 import type { BackupSetup } from "./backup-setup.js";
 import { type ArchiverSetup, startArchiver } from "./start-archiver.js";
+import { checkStart } from "./start-check.js";
 import { throttledDigest } from "./throttled-digest.js";
 
 interface ArchiveDeps {
@@ -33,7 +34,10 @@ interface ArchiveDeps {
   readonly logger: Logger;
 }
 
-/** Prepares the continuous backup of a node that has not started. The store is not contacted. */
+/**
+ * Prepares the continuous backup of a node that has not started.
+ * @throws ReplicationError if the node lacks the backup's key, or is older than the backup
+ */
 export async function prepareArchive(
   deps: ArchiveDeps,
   log: LogStore,
@@ -43,6 +47,7 @@ export async function prepareArchive(
   const file = join(setup.directory, FILES.modifiedAt);
   const modifiedAt = existsSync(file) ? Number(readFileSync(file, "utf8")) : -1;
   const restoredFrom = readRestoredFrom(system.fileSystem, setup.directory);
+  const lagAtStart = await checkStart({ ...deps, backup, log, restoredFrom });
   const { location } = backup;
   const completionFile = new CompletionFile(system.fileSystem, setup.directory, location.url);
   const claimFile = new ClaimFile(system.fileSystem, setup.directory, location.url);
@@ -82,6 +87,8 @@ export async function prepareArchive(
       intervalMs: backup.schedule.intervalMs,
       completionFile,
       requiresOwnership: backup.restoresIfEmpty,
+      lagAtStart,
+      copiesRegions: setup.raft?.region !== undefined,
       claimFile: isReplaceable ? claimFile : undefined,
       warnings: backup.warnings,
       formatLevel: () => deps.level.current?.level,

@@ -1,6 +1,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type Catalog, isBlank } from "../../backup/catalog.js";
+import { isEncrypted, KEY_REMEDY } from "../../backup/encryption.js";
 import { BackupError } from "../../backup/errors.js";
 import { ClaimFile } from "../../backup/ownership/claim-file.js";
 import { grantOf, requestHandover } from "../../backup/ownership/request-handover.js";
@@ -110,6 +111,8 @@ export async function takeBackupOver(
   const system = nodeSystem();
   const before = await repository.catalog();
   // A node with a wrong key, kind or cluster id must not interrupt the running one.
+  if (!repository.isEncrypted && (await isEncrypted(before, repository)))
+    throw new BackupError("BACKUP_KEY", "it is encrypted, and no key is set", KEY_REMEDY);
   await latestState(repository, before, config, kind);
   const records = config.backup.appendOnly ? repository.writeOnce() : repository;
   const isStandalone = config.mode === "standalone";
@@ -132,7 +135,7 @@ export async function takeBackupOver(
     logger.log("warn", "backup_empty", text, { url });
   } else logger.log("info", "backup_restoring", `The node is empty; restoring ${url}`, { url });
   const claim = (directory: string): Promise<void> =>
-    new ClaimFile(system.fileSystem, directory, url).write(grant.claim, system.random);
+    new ClaimFile(system.fileSystem, directory, url).write(grant.claim);
   return { found, claim };
 }
 

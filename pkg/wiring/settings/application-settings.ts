@@ -1,5 +1,6 @@
 import path from "node:path";
 import type { Config, LoadedConfig } from "../../config/index.js";
+import type { Purpose } from "../../config/load.js";
 import {
   type DefaultDataDir,
   defaultDataDir,
@@ -14,7 +15,7 @@ import { loadSettings, type SettingsSources } from "./load-settings.js";
  * @param isApplication - the node is an application's, even if no setting says so
  */
 export function loadApplicationSettings(
-  sources: SettingsSources,
+  sources: SettingsSources & Purpose,
   directory: string = process.cwd(),
   isApplication = false,
 ): LoadedConfig & { readonly dataDirRisk?: string | undefined } {

@@ -1,5 +1,6 @@
 import { resolve } from "node:path";
 import { type LoadedConfig, type LoadOptions, loadConfig } from "../../config/index.js";
+import type { Purpose } from "../../config/load.js";
 import { readText } from "../../config/read-text.js";
 import { interfaceAddresses, locateHosts } from "../../runtime/node/locate-hosts.js";
 
@@ -13,7 +14,7 @@ export interface SettingsSources extends Omit<LoadOptions, "file"> {
  * environment, file, default.
  * @throws ConfigError listing every problem, including an unreadable file
  */
-export function loadSettings(sources: SettingsSources = {}): LoadedConfig {
+export function loadSettings(sources: SettingsSources & Purpose = {}): LoadedConfig {
   const { file: given, ...options } = sources;
   const { env = {}, flags } = options;
   const named = given ?? env.NORNICDB_CONFIG;

@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
@@ -91,6 +91,35 @@ export const backup: readonly Guarantee[] = [
       await Promise.all([founder.start(), ...starts]);
       await cluster.converge();
       await writeAndArchive(cluster);
+    },
+  },
+  {
+    title: "BK-32 BK-33 a node starts neither without its backup's key nor on an older disk",
+    setup: BACKED_UP,
+    modes: ["standalone"],
+    async run(cluster) {
+      const node = cluster.newNode({ NORNICDB_BACKUP_URL: pathToFileURL(cluster.newPath()).href });
+      const key = { NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) };
+      const image = cluster.newPath();
+      const write = async (name: string) => {
+        await node.start(key);
+        await node.put(name, "1");
+        const content = await node.read();
+        await node.stop();
+        return Object.keys(content).sort();
+      };
+      await write("a");
+      cpSync(node.dataDir, image, { recursive: true });
+      await expect(node.start()).rejects.toThrow(/is encrypted, and no key is set/);
+      await write("b");
+      rmSync(node.dataDir, { recursive: true });
+      cpSync(image, node.dataDir, { recursive: true });
+      node.driver.removeUndeclaredFiles?.(node.dataDir);
+      const refusal = await node.start(key).catch((error) => error);
+      expect(refusal.message).toContain("is older than its backup");
+      await node.ctl(...(/backup replace .*/.exec(refusal.details.hint)?.[0].split(" ") ?? []));
+      expect(await write("c")).toContain("c");
+      await write("d");
     },
   },
   {

@@ -163,6 +163,7 @@ export class Service {
     const key = { NORNICDB_BACKUP_ENCRYPTION_KEY_FILE: this.#keyFile };
     const copy = this.#cluster.newNode(key, this.#driver);
     await copy.ctl("restore", "--from", this.#settings.NORNICDB_BACKUP_URL as string);
+    delete copy.env.NORNICDB_BACKUP_ENCRYPTION_KEY_FILE;
     await copy.start();
     expect(await copy.read().finally(() => copy.stop()), after).toEqual(this.#model);
   }

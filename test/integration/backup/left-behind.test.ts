@@ -11,6 +11,11 @@ import type { TestNode } from "../../guarantees/harness/node.js";
 import { restoredContent } from "../../guarantees/harness/steps.js";
 import { run } from "../../support/nornicctl.js";
 
+function removeBackup({ env }: TestNode): void {
+  delete env.NORNICDB_BACKUP_URL;
+  delete env.NORNICDB_BACKUP_INTERVAL;
+}
+
 async function deploy(mode: Mode, driver: Driver, more = {}): Promise<Cluster> {
   const settings = { NORNICDB_BACKUP_INTERVAL: "100ms", ...more };
   const cluster = new Cluster(driver, mode, { hasBackup: true, settings });
@@ -62,7 +67,7 @@ it("BK-29 a leader without the backup's URL makes the backup fail on every membe
   const cluster = await deploy("raft", defined);
   const { leader, follower } = cluster;
   await follower.stop();
-  delete follower.env.NORNICDB_BACKUP_URL;
+  removeBackup(follower);
   await cluster.converge();
   await expect.poll(() => codesOf(follower)).toEqual(["settings_differ"]);
   await leader.replicator.transferLeadership({ target: follower.id });
@@ -122,7 +127,7 @@ it("the checks of a single SQLite file say that they do not cover its values", a
   expect(await leader.admin("verify")).toMatch(/^valid at .*\nvalues were not checked/);
   await leader.stop();
   flipBit("key");
-  delete leader.env.NORNICDB_BACKUP_URL;
+  removeBackup(leader);
   await leader.start();
   await expect(leader.admin("verify")).rejects.toThrow(/exit 2: different at .*index/);
 });

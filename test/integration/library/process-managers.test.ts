@@ -108,17 +108,19 @@ it("the nodes of two cluster workers do not share an admin port", async () => {
     else {
       const id = "n" + cluster.worker.id;
       const settings = { "admin.addr": "127.0.0.1:${port}", "cluster.node_id": id };
-      if (id === "n2") await openGraph({ dataDir: id, settings });
-      else await openStateMachine({ initial: () => ({}), apply() {} }, { dataDir: id, settings });
-      console.log(id + " is open");
-      process.send("open");
+      if (id === "n1") {
+        await openStateMachine({ initial: () => ({}), apply() {} }, { dataDir: id, settings });
+        process.send("open");
+      } else {
+        const error = await openGraph({ dataDir: id, settings }).catch((error) => error);
+        console.log(id + " is refused: " + (error.cause ?? error).code);
+      }
     }`,
   );
   const terminal = inTerminal(cwd, "node app.mjs");
-  await terminal.waitFor("n2 is open");
+  await terminal.waitFor("n2 is refused: EADDRINUSE");
   for (let request = 0; request < 4; request += 1)
     expect(JSON.parse(await curl(`127.0.0.1:${port}/health`)).replication.node_id).toBe("n1");
-  await terminal.waitFor("port_not_shared");
 });
 
 it("the recipe for node:cluster writes to one node through both workers", async () => {

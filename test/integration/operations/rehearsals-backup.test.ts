@@ -52,7 +52,17 @@ describe("BK-30 a backup in a bucket", requires("seaweedfs"), () => {
       }),
       /backup_at_risk.*could not write.*403/,
     ],
-    "no URL": [() => ({ NORNICDB_BACKUP_URL: undefined }), /settings_differ: backup.url/],
+    "no URL": [
+      () => ({
+        [ID_FILE]: undefined,
+        [SECRET_FILE]: undefined,
+        NORNICDB_BACKUP_URL: undefined,
+        NORNICDB_BACKUP_INTERVAL: undefined,
+        NORNICDB_BACKUP_S3_ENDPOINT: undefined,
+        NORNICDB_BACKUP_ENCRYPTION_KEY: undefined,
+      }),
+      /settings_differ: backup.url/,
+    ],
     "an empty location": [
       () => ({ NORNICDB_BACKUP_URL: newUrl() }),
       /backup_at_risk.*is empty here/,

@@ -90,6 +90,7 @@ export class BackupChecker {
 
   /** Requires that the node reports a failing backup, unless the backup equals its data. */
   async requireTruthfulStatus(machine: Machine): Promise<void> {
+    if (await isOutdated(machine)) return this.check();
     const problem = await this.#await(machine, (state, isEqual) => state === "failing" || isEqual);
     if (problem !== undefined) this.#world.violate("unreported", problem);
   }
@@ -107,6 +108,13 @@ export class BackupChecker {
       return `the node has ${content.size} writes and the backup ${this.#current.size}; it is ${backup?.state}: ${backup?.error}`;
     });
   }
+}
+
+/** Whether the node refuses to start or to write, because its backup is newer. */
+export async function isOutdated({ failure, process }: Machine): Promise<boolean> {
+  if (process === undefined) return failure?.includes("is older than its backup") === true;
+  const { problems = [] } = await process.replicator.health();
+  return problems.some(({ code }) => code === "backup_not_owned");
 }
 
 function asksForTimeline(catalog: Catalog): boolean {

@@ -1,4 +1,4 @@
-import { BackupChecker } from "./backup-checker.js";
+import { BackupChecker, isOutdated } from "./backup-checker.js";
 import { Deployment } from "./deployment.js";
 import { without } from "./ledger.js";
 import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.js";
@@ -40,7 +40,7 @@ export async function backupScenario(world: World): Promise<void> {
     if (isClone) await nodeOf(other).mount(isCurrent ? await node.image() : earlier);
     else await nodeOf(other).mount(await runElsewhere(world, EMPTY_IMAGE));
     checker.hasRunningClone = isClone;
-    await work([own, other], checker);
+    await work([own, other], checker, isCurrent ? [own, other] : isClone ? [other] : []);
     await checker.requireTruthfulStatus(nodeOf(other));
     if (isCurrent) {
       world.tags.add("exception: a current clone is indistinguishable from a restart");
@@ -64,8 +64,15 @@ export async function backupScenario(world: World): Promise<void> {
   await checker.requireArchiving(node);
 }
 
-/** Writes and restarts, over enough time for snapshots and pruning. The nodes are left running. */
-async function work(deployments: readonly Deployment[], checker: BackupChecker): Promise<void> {
+/**
+ * Writes and restarts, over enough time for snapshots and pruning. The nodes are left running.
+ * @param mayLag - those that may refuse to start or to write, because the backup is newer
+ */
+async function work(
+  deployments: readonly Deployment[],
+  checker: BackupChecker,
+  mayLag: readonly Deployment[] = [],
+): Promise<void> {
   const { world } = deployments[0] as Deployment;
   const { random } = world;
   for (let rounds = random.between(1, 3); rounds > 0; rounds -= 1) {
@@ -75,8 +82,10 @@ async function work(deployments: readonly Deployment[], checker: BackupChecker):
       if (random.chance(1, 3)) await node.stop(random.pick(STOPS));
       await node.start();
       await world.sleep(random.pick([0, 10, 600]));
-      if (!(await deployment.writeTo(node)))
+      if (!(await deployment.writeTo(node))) {
+        if (mayLag.includes(deployment) && (await isOutdated(node))) continue;
         world.violate("not recovered", `the node takes no writes: ${node.failure}`);
+      }
       await deployment.write(random.pick([0, 2, 10]));
       const lost = without(before, await node.content());
       if (lost.length > 0) world.violate("destroyed", `the node has lost ${lost.join()}`);
@@ -114,7 +123,7 @@ async function runOnWrongDisk(
     if (!node.failure?.includes("no new database was started"))
       deployment.world.violate("destroyed", "the node starts empty beside its backup");
   } else {
-    await work([deployment], checker);
+    await work([deployment], checker, [deployment]);
     await checker.requireTruthfulStatus(node);
   }
   await node.stop(random.pick(STOPS));

@@ -36,7 +36,7 @@ async function successor(shared: SharedBucket, logger = silentLogger): Promise<D
   const { claim } = granted ?? grantOf(await repository.catalog(), undefined);
   await node.restore(await shared.source());
   const file = new ClaimFile(node.machines[0]!.files.disk, "/replication", "file:///backup");
-  await time.run(file.write(claim, random), LIMIT);
+  await time.run(file.write(claim), LIMIT);
   return node;
 }
 
@@ -98,7 +98,7 @@ it("BK-17 a restored node starts although its first upload hangs, and refuses wr
   const second = await successor(shared);
   second.latencyMs = 70_000;
   await second.boot();
-  await shared.time.advance(62_000);
+  await shared.time.advance(67_000);
   expect((await second.leader()?.process?.replicator?.health())?.reason).toContain("first upload");
   expect(await acknowledges(second, "x")).toBe(false);
   second.latencyMs = 0;

@@ -125,16 +125,15 @@ it("BK-30 a follower distinguishes an idle backup from a copy that receives no u
   expect(await warningAfter(7)).toContain("uploads do not arrive");
 });
 
-it.each([
-  ["not encrypted", {}],
-  ["key has changed", { NORNICDB_BACKUP_ENCRYPTION_KEY: "n".repeat(32) }],
-])("warns across restarts: %s", async (text, settings) => {
+it("warns of a changed key across restarts", async () => {
   const { shared, node } = await open({ NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32) });
   expect((await node.write()).warnings).toEqual([]);
   node.kill();
-  const restarted = await shared.add(settings).copy(node);
+  const restarted = await shared.add({ NORNICDB_BACKUP_ENCRYPTION_KEY: "n".repeat(32) }).copy(node);
   for (const id of ["b", "c"]) {
-    expect((await restarted.write(id)).warnings).toEqual([expect.stringContaining(text)]);
+    expect((await restarted.write(id)).warnings).toEqual([
+      expect.stringContaining("key has changed"),
+    ]);
     restarted.kill();
   }
 });

@@ -57,12 +57,14 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
         ...SHORT,
         NORNICDB_BACKUP_ENCRYPTION_KEY: "k".repeat(32),
       });
-      for (const writer of [foreign, emptied, rolledBack]) {
+      for (const writer of [foreign, emptied]) {
         expect(await writer.write(...MANY)).toMatchObject(REFUSED);
         writer.kill();
         expect(await writer.write("y")).toMatchObject(REFUSED);
         writer.kill();
       }
+      expect(await rolledBack.writeDuringOutage(...MANY)).toMatchObject(REFUSED);
+      rolledBack.kill();
       expect(shared.dataObjects()).toEqual(objects);
       expect(await original.write("d")).toMatchObject(ARCHIVING);
       expect([await shared.restored(), original.alarms]).toEqual([["a", "b", "c", "d"], []]);
@@ -94,7 +96,7 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
     original.kill();
     const copy = await shared.add().copy(original);
     await copy.write("x");
-    expect(await original.write("c")).toMatchObject(REFUSED);
+    expect(await original.writeDuringOutage("c")).toMatchObject(REFUSED);
     await copy.write("y");
     await expect(shared.restored()).rejects.toThrow("the history has forked");
   });
@@ -110,7 +112,7 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
     expect(await shared.restored()).toEqual(["a", "b", "c"]);
     expect(await original.write("d")).toMatchObject(ARCHIVING);
     for (const one of [original, copy]) one.kill();
-    expect(await copy.write("z")).toMatchObject(REFUSED);
+    expect(await copy.writeDuringOutage("z")).toMatchObject(REFUSED);
     expect(await shared.restored()).toEqual(["a", "b", "c", "d"]);
     expect(shared.dataObjects()).toEqual(expect.arrayContaining(objects));
   });
@@ -135,7 +137,7 @@ describe.each(RUNS)("the owner of a backup in $mode, seed $seed", ({ mode, seed 
         expect(await restored.write(...writes)).toMatchObject(ARCHIVING);
         restored.kill();
       }
-      expect(await original.write("late")).toMatchObject(REFUSED);
+      expect(await original.writeDuringOutage("late")).toMatchObject(REFUSED);
       expect([await shared.restored(), restored.alarms]).toEqual([["a", "b", "c", "d"], []]);
     },
   );

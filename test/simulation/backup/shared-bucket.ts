@@ -8,6 +8,7 @@ import {
   Repository,
   replay,
 } from "../../../pkg/backup/index.js";
+import { BACKUP_LIMITS } from "../../../pkg/backup/limits.js";
 import { parseName } from "../../../pkg/backup/names.js";
 import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
 import {
@@ -15,7 +16,7 @@ import {
   type RestoreSource,
   stageNode,
 } from "../../../pkg/database/wiring/stage-node.js";
-import type { BackupHealth } from "../../../pkg/replication/index.js";
+import type { BackupHealth, ReplicatorClient } from "../../../pkg/replication/index.js";
 import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
 import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
 import type { ModeName } from "../../../pkg/simulation/topology.js";
@@ -29,6 +30,7 @@ import { settleDiskAndRemovals } from "../support/settle-disk.js";
 import { BackupSimulation } from "./simulation.js";
 
 export const LIMIT = { ticksMax: 2_000_000 };
+const SETTLE_MS = 4_000;
 
 type Settings = Readonly<Record<string, string>>;
 type Source = RestoreSource & { readonly model: "graph" | "region" };
@@ -124,15 +126,14 @@ export class Deployment extends BackupSimulation {
   async write(...ids: string[]): Promise<BackupHealth> {
     await this.boot();
     for (const id of ids) {
-      const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
       const findLeader = async () => {
         const replicator = this.leader()?.process?.replicator;
         return (await replicator?.health())?.state === "ready" ? replicator : undefined;
       };
       const leader = await this.#run(this.until("a leader", findLeader));
-      await this.#run(leader.apply(command));
+      await this.apply(leader, id);
     }
-    await this.#run(this.wait(4_000));
+    await this.#run(this.wait(SETTLE_MS));
     const settled = async () => {
       const { backup, appliedIndex } = (await this.leader()?.process?.replicator?.health()) ?? {};
       return backup?.state === "failing" || backup?.archivedIndex === appliedIndex
@@ -140,6 +141,28 @@ export class Deployment extends BackupSimulation {
         : undefined;
     };
     return this.#run(this.until("the backup", settled));
+  }
+
+  /** Like `write` on stopped nodes, but the bucket responds only after the writes. */
+  async writeDuringOutage(...ids: string[]): Promise<BackupHealth> {
+    this.failureRate = 1_000;
+    await this.write(...ids);
+    this.failureRate = 0;
+    await this.#run(this.wait(BACKUP_LIMITS.retryMsMax - SETTLE_MS));
+    return this.write();
+  }
+
+  async apply(replicator: ReplicatorClient, id: string): Promise<void> {
+    const command = encodeOperations([{ op: "put_node", id, labels: ["Write"], properties: {} }]);
+    await this.#run(replicator.apply(command));
+  }
+
+  /** Starts the nodes, stops them, and returns the errors of those that did not start. */
+  async refusals(): Promise<string[]> {
+    await this.boot();
+    await this.#run(this.wait(2_000));
+    this.kill();
+    return this.problems.splice(0);
   }
 
   async boot(): Promise<void> {

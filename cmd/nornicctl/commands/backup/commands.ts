@@ -50,7 +50,7 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     );
   withLocation(backup.command("replace"))
     .description("makes the data of a node that the backup refuses its current history")
-    .requiredOption("--with <id>", "the id that nornicctl status shows on that node")
+    .requiredOption("--with <id>", "the id that nornicctl status, or the refused start, shows")
     .action(async (options: ReplaceOptions) =>
       print(await (await import("./replace.js")).backupReplace(options, io)),
     );

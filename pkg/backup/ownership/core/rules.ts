@@ -28,17 +28,8 @@ export const HANDOVER_RULES = {
   },
 
   /** BK-21: whether another instance may have acknowledged writes, even if it has uploaded none. */
-  hasSuccessor({
-    latest,
-    lastOwn,
-    isLogEmpty,
-    followsLatest,
-    isLatestRestored,
-  }: Readmission): boolean {
-    if (latest.isReleased) return false;
-    // An instance of version 0.5.0 that found no data has no restore to identify it, only its request.
-    if (isLogEmpty && lastOwn?.isRequested && lastOwn.id < latest.id) return true;
-    if (followsLatest) return false;
+  hasSuccessor({ latest, followsLatest, isLatestRestored }: Readmission): boolean {
+    if (latest.isReleased || followsLatest) return false;
     return latest.isFenceable ? !latest.isOwn : isLatestRestored;
   },
 

@@ -34,7 +34,7 @@ export interface TimelineRecord {
   readonly isOwn: boolean;
   /** Whether it has an object besides its identity. */
   readonly isActivated: boolean;
-  /** False for a writer that ignores reservations: version 0.5.0, or a node without the setting. */
+  /** False for a writer that ignores reservations, as a node without `restore_if_empty` does. */
   readonly isFenceable: boolean;
   readonly isRequested: boolean;
   readonly isReleased: boolean;
@@ -59,9 +59,6 @@ export interface Survey {
 export interface Readmission {
   /** The timeline of the last writer that was admitted. */
   readonly latest: TimelineRecord;
-  /** The last timeline that this node has activated. */
-  readonly lastOwn: TimelineRecord | undefined;
-  readonly isLogEmpty: boolean;
   /** Whether this node's log has the log timeline of the latest writer. */
   readonly followsLatest: boolean;
   /** Whether the latest writer was restored after this node's last term began. */

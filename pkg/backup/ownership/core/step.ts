@@ -149,7 +149,7 @@ function patienceMs({ isStarting }: PhaseOf<"waiting">, claim: Claim, survey: Su
   const newest = timelines.filter(({ sequence }) => sequence === timelines.at(-1)?.sequence);
   const others = newest.filter(({ id, isOwn }) => !isOwn && id > (claim.granted ?? ""));
   const running = others.filter(({ isReleased }) => !isReleased);
-  // A restore sends no heartbeats, nor does a successor of version 0.5.0.
+  // A restore sends no heartbeats, nor does a writer that ignores reservations.
   if (!isStarting && newest.some(({ isRequested }) => isRequested)) return holdMs;
   if (running.some(({ isFenceable }) => !isFenceable)) return holdMs;
   if (running.length > 0) return HANDOVER_RULES.silenceMs(survey);

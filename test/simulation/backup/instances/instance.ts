@@ -94,7 +94,7 @@ export class Instance {
       const { catalog, claim } = granted ?? grantOf(await deps.repository.catalog(), undefined);
       await delay(deps.timers, restoreMs);
       await this.node.restoreFrom(catalog, deps.repository, this.#newId(), deps.clock.wallMs());
-      await deps.file.write(claim, deps.random);
+      await deps.file.write(claim);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
       this.#world.trace(`${this.name} does not start: ${error}`);
