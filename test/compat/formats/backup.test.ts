@@ -1,5 +1,8 @@
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempDisposableSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
 import { expect, it } from "vitest";
+import { EncryptionRecord } from "../../../pkg/backup/archive/encryption-record.js";
 import { packEntries } from "../../../pkg/backup/entry-codec.js";
 import { encodeIdentity, FIRST_TENURE, type Identity } from "../../../pkg/backup/identity.js";
 import { Repository } from "../../../pkg/backup/index.js";
@@ -13,6 +16,7 @@ import {
   WRITER_NAME,
 } from "../../../pkg/backup/names.js";
 import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
 import { MemoryBucket } from "../../support/backup/memory-bucket.js";
 import { seededRandom } from "../../support/index.js";
 import { expectFixture, readFixture } from "./fixture.js";
@@ -114,4 +118,11 @@ it("backup-manifest: it can be read without the key", async () => {
   bucket.objects.clear();
   for (const [name, bytes] of readFixture("backup-manifest")) bucket.objects.set(name, bytes);
   expect(await readManifest(repository.withoutKey())).toEqual(manifest);
+});
+
+it("the record of an encrypted backup keeps its bytes", async () => {
+  using directory = mkdtempDisposableSync(path.join(tmpdir(), "formats-"));
+  await new EncryptionRecord(nodeFileSystem(), directory.path, "file:///backup").write();
+  const record = readFileSync(path.join(directory.path, "backup-encrypted.json"));
+  expectFixture("backup-encrypted", { record });
 });

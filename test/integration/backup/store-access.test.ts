@@ -46,6 +46,7 @@ it("reaches a bucket with a private CA, directly and through a proxy", async () 
   );
   const open = (more: object) => {
     const env = {
+      NORNICDB_BACKUP_URL: "s3://bucket/p",
       NORNICDB_BACKUP_S3_ENDPOINT: `https://127.0.0.1:${port}`,
       NORNICDB_BACKUP_S3_ACCESS_KEY_ID: "id",
       NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY: "secret",
