@@ -12,7 +12,7 @@ export interface WarningSite {
 }
 
 /** Events that carry unrelated warnings. */
-const SHARED_EVENTS = ["configuration_doubtful", "setting_without_effect", "option_ignored"];
+const SHARED_EVENTS = ["configuration_doubtful", "setting_without_effect"];
 
 /** The functions that emit their argument as a warning, and the files in which they do. */
 const EMITTERS: readonly (readonly [callee: RegExp, path: RegExp])[] = [

@@ -1,6 +1,6 @@
 import type { Receipt, ReplicationError } from "../../../pkg/replication/index.js";
 import { encodeOperations } from "../../../pkg/storage/index.js";
-import { CURRENT, type Deployment, type Member } from "../slowness/deployment.js";
+import type { Deployment, Member } from "../slowness/deployment.js";
 
 export interface Outcome<Value> {
   readonly value?: Value;
@@ -19,7 +19,6 @@ export interface Call {
   readonly timeoutMs: number | undefined;
   /** The write of this group that was acknowledged last before the call, through any node. */
   readonly previous: string | undefined;
-  readonly isOnPreviousRelease: boolean;
   write?: Outcome<Receipt>;
   /** Its value is whether the read saw the previous write. */
   read?: Outcome<boolean>;
@@ -50,9 +49,8 @@ export class Caller {
     const { time, random } = this.#deployment;
     const id = `${name}-${this.calls.length}`;
     const previous = this.#acknowledged.get(group);
-    const isOnPreviousRelease = this.member.release !== CURRENT;
     const startMs = time.monotonicMs();
-    const call: Call = { id, startMs, timeoutMs, previous, isOnPreviousRelease };
+    const call: Call = { id, startMs, timeoutMs, previous };
     const write = async (): Promise<void> => {
       // A write that is applied twice fails its own precondition.
       const command = encodeOperations([{ op: "put_node", id, if: { exists: false } }]);

@@ -8,8 +8,6 @@ import { ROLLING_RESTART } from "./faults.js";
 /** The shortest timeout after which a node is replaced. */
 const PLANNED_PAUSE_MS_MAX = 1_000;
 const TIMEOUT_MS = 5_000;
-/** The shortest wait for a leader of a call without a timeout. */
-const LEADER_WAIT_MS = 4_000;
 /** Clock drift, and the time by which a node reports the cause before the caller's timeout. */
 const TOLERANCE_MS = 250;
 /** A node's clock runs up to 2 % fast. */
@@ -19,7 +17,7 @@ const OUTAGE_ERRORS = /^(NO_LEADER|NOT_LEADER|NO_STANDBY|NO_QUORUM|LAGGING|COMMI
 export async function checkCaller(deployment: Deployment, caller: Caller): Promise<void> {
   for (const call of caller.calls) {
     const endMs = call.startMs + Math.max(call.write?.elapsedMs ?? 0, call.read?.elapsedMs ?? 0);
-    const isPlanned = endMs < deployment.downtimeFromMs && call.startMs > deployment.demotedUntilMs;
+    const isPlanned = endMs < deployment.downtimeFromMs;
     if (deployment.faults[0]?.title === ROLLING_RESTART && isPlanned)
       checkPlannedStop(deployment, call);
     else checkErrors(deployment, call);
@@ -44,16 +42,12 @@ function checkPlannedStop(deployment: Deployment, { id, write, read, timeoutMs }
 }
 
 /** A fault causes only the errors of an outage, and a read never has an unknown outcome. */
-function checkErrors(deployment: Deployment, { id, write, read, isOnPreviousRelease }: Call): void {
+function checkErrors(deployment: Deployment, { id, write, read }: Call): void {
   for (const outcome of [write, read]) {
     if (outcome?.error === undefined || OUTAGE_ERRORS.test(outcome.error.code)) continue;
     if (outcome.error.code === "SHUTTING_DOWN" && outcome.isOnStoppingNode) continue;
     // The timeout passed during a stall, before the write had left its caller's thread.
     if (outcome === write && outcome.error.code === "OVERLOADED" && outcome.endsWithStall) continue;
-    // In 0.9.0, a write waits behind the retry of a refused request, until its timeout or a stop.
-    if (isOnPreviousRelease && outcome.error.code === "OVERLOADED") continue;
-    if (isOnPreviousRelease && outcome.error.code === "CLOSED" && outcome.isOnStoppingNode)
-      continue;
     deployment.violate("error", `${id}: ${outcome.error}`);
   }
   if (read?.error?.outcome === "unknown") deployment.violate("error", `${id}: ${read.error}`);
@@ -74,9 +68,6 @@ function checkReadAvailability(deployment: Deployment, { member }: Caller, call:
     (isolation.host === member.name || !survives(layout, member.group, isolation.host));
   const mayTimeOut = isCutOff || write.elapsedMs > TIMEOUT_MS / 2;
   if (mayTimeOut && read.elapsedMs >= TIMEOUT_MS - TOLERANCE_MS) return;
-  // In 0.9.0, a write's wait for a leader begins only after the retry of a refused request.
-  const hasWaitedLonger = call.isOnPreviousRelease && write.elapsedMs > read.elapsedMs;
-  if (hasWaitedLonger && read.elapsedMs * CLOCK_RATE_MAX >= LEADER_WAIT_MS) return;
   const times = `the write took ${write.elapsedMs.toFixed(0)} ms, the read ${read.elapsedMs.toFixed(0)} ms`;
   deployment.violate("read availability", `${id}: ${times}: ${read.error}`);
 }

@@ -64,19 +64,9 @@ const RAFT: Requests<RaftReplicator> = {
     const name = deployment.random.pick(group);
     const isLearner = async () =>
       (await via.members()).some(({ id, role }) => id === name && role === "learner");
-    const named = (id?: string) => deployment.members.find((member) => member.name === id);
-    const wasLeader = named(name)?.isLeader;
     await via.demoteVoter(name);
-    const listed = await via.members();
-    // A new leader of 0.9.0 lists the former voters until it has committed an entry.
-    const successor = named(listed.find(({ role }) => role === "leader")?.id);
-    const wasLearner =
-      wasLeader && successor?.release !== CURRENT
-        ? await deployment.waitFor(200, isLearner)
-        : listed.some(({ id, role }) => id === name && role === "learner");
+    const wasLearner = await isLearner();
     await via.promoteLearner(name);
-    if (wasLeader && named(name)?.release !== CURRENT)
-      deployment.demotedUntilMs = deployment.time.monotonicMs();
     // The call only marks the learner, which the leader promotes once it has caught up.
     return wasLearner && deployment.waitFor(2_000, async () => !(await isLearner()));
   },

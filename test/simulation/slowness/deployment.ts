@@ -173,8 +173,6 @@ export class Deployment {
   isolation: { readonly host: string; readonly fromMs: number } | undefined;
   /** When a host was first stopped on purpose although its group could not spare it. */
   downtimeFromMs = Infinity;
-  /** Until when a leader of 0.9.0 was being demoted, which can cost an election timeout. */
-  demotedUntilMs = -1;
   /** The size of the last snapshot, which a deposed `async` primary needs to rejoin. */
   snapshotBytes = 0;
 
