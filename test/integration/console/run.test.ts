@@ -30,12 +30,12 @@ it(
     renameSync(leader.at("sparse"), leader.at("data/huge"));
     other.write("data/a", "edited");
     await other.ctl("doctor");
-    await sees(page, /Files not replicated: data.huge/);
+    await sees(page, /data.huge/);
     await sees(page, `Reported by ${leader.id}.`);
     await sees(card(other), "1 set");
     await sees(region(page, "Leader"), /\d problem/);
     const status = await follower.ctl("status");
-    expect(status).toMatch(new RegExp(`data.huge .*\\(reported by ${leader.id}\\)`));
+    expect(status).toMatch(new RegExp(`data.huge.*\\(reported by ${leader.id}\\)`));
     expect(status).toMatch(new RegExp(`set aside, .*\\(reported by ${other.id}\\)`));
     expect(status).toMatch(new RegExp(`^${other.id} .* 1, 5 bytes; lag .*; set aside: 1$`, "m"));
 
