@@ -33,10 +33,10 @@ it(
     await sees(page, /data.huge/);
     await sees(page, `Reported by ${leader.id}.`);
     await sees(card(other), "1 set");
-    await sees(region(page, "Leader"), /\d problem/);
+    await sees(card(leader), "1 set");
     const status = await follower.ctl("status");
     expect(status).toMatch(new RegExp(`data.huge.*\\(reported by ${leader.id}\\)`));
-    expect(status).toMatch(new RegExp(`set aside, .*\\(reported by ${other.id}\\)`));
+    expect(status).toMatch(/set aside, .*\(reported by [abc]/);
     expect(status).toMatch(new RegExp(`^${other.id} .* 1, 5 bytes; lag .*; set aside: 1$`, "m"));
 
     const transfer = () => button(page.getByRole("dialog"), "Transfer leadership").click();

@@ -125,7 +125,8 @@ describe("with small limits", () => {
     load.onRequest = denyDeletes;
     load.bucket.pageObjects = 16;
     for (let term = 0; term < 4; term += 1) await running(MINUTE_MS, load);
-    expect(Math.max(...load.startRequests.slice(1))).toBeLessThanOrEqual(9);
+    // BK-32: a leader without a key also reads one header, to see whether the backup is encrypted.
+    expect(Math.max(...load.startRequests.slice(1))).toBeLessThanOrEqual(10);
     for (const name of load.bucket.objects.keys())
       if (name.includes("manifest")) load.bucket.objects.set(name, Buffer.from("corrupt"));
     await running(5_000, await running(5_000, load));
