@@ -189,7 +189,7 @@ function textFileOf(file: string): string {
   return statOf(file)?.isDirectory() ? join(file, TEXT_NAME) : file;
 }
 
-/** Whoever may read the file may enter the directory. */
+/** A user who may read the file may enter the directory. */
 function directoryMode(mode: number): number {
   return (mode & PERMISSION_BITS) | ((mode & ALL_READ) >> 2) | OWNER_ALL;
 }
