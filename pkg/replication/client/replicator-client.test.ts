@@ -3,6 +3,7 @@ import { VirtualTime } from "../../../test/support/index.js";
 import { type NodeId, type RequestId, toLogIndex, toTerm } from "../../base/index.js";
 import type { Clock, Timers } from "../../runtime/index.js";
 import { decodeEnvelope } from "../command-envelope.js";
+import { ReplicationError, toErrorData } from "../errors.js";
 import type { Health } from "../health-types.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import { unpackPayloads } from "../payload.js";
@@ -60,6 +61,32 @@ describe("replicator client in a cluster", () => {
   it("SM-20 a read does not wait for entries that the node discarded after its start", async () => {
     const { client } = await follower(null, 100);
     expect(await client.read()).toEqual({ index: 7, term: 2 });
+  });
+
+  it.each([
+    ["LEADER", 200, "NO_LEADER"],
+    ["LEADER", 300, "LAGGING"],
+    ["ONE", 1, "LAGGING"],
+  ] as const)("DR-41 a read at %s that is refused %i ms late: %s", async (level, lateMs, code) => {
+    const time = new VirtualTime();
+    const clock = time.clock();
+    const health = { nodeId: "n1", leaderId: "n1", appliedIndex: 0, term: 2 } as Health;
+    const error = toErrorData(new ReplicationError("NO_LEADER", "the lease has expired"));
+    const client = new ReplicatorClient({
+      ...depsOn(clock),
+      open: (deliver: (message: FromNode) => void) => {
+        queueMicrotask(() => deliver({ kind: "started", health }));
+        const send = ({ call }) =>
+          void clock.after(DEFAULT_LIMITS.commitTimeoutMs + lateMs, () =>
+            deliver({ kind: "refused", call, error }),
+          );
+        return { send, close: async () => {} };
+      },
+    });
+    await client.start();
+    const outcome = client.read(level).catch((failure) => failure.code);
+    await time.advance(2 * DEFAULT_LIMITS.commitTimeoutMs);
+    expect(await outcome).toBe(code);
   });
 
   it("CL-8 below level 14, no write waits for the rounds of a refused id", async () => {

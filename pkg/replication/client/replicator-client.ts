@@ -40,16 +40,17 @@ import { toTimestamp } from "../payload.js";
 import type { PeerCredentials } from "../peer-credentials.js";
 import { type ConflictEvent, isConflictEvent } from "../ports/conflict-events.js";
 import { RAISE_VERSION_ACTION } from "../ports/format-level.js";
-import type {
-  ApplyOptions,
-  BarrierOptions,
-  Mode,
-  ReadLevel,
-  ReadOptions,
-  Receipt,
-  Replicator,
-  ReplicatorEvent,
-  WriteOptions,
+import {
+  type ApplyOptions,
+  type BarrierOptions,
+  isLocalLevel,
+  type Mode,
+  type ReadLevel,
+  type ReadOptions,
+  type Receipt,
+  type Replicator,
+  type ReplicatorEvent,
+  type WriteOptions,
 } from "../replicator.js";
 import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
 import { Attempts } from "./attempts.js";
@@ -115,7 +116,7 @@ const STOP_EXTRA_MS = 3_000;
  */
 const CLOSE_LOG_MS = 1_000;
 const STOP_POLL_MS = 250;
-/** How long after a write's deadline the node may take to report that it was not sent. */
+/** How long after a call's deadline the node may take to report why the call has failed. */
 const EXPIRY_REPORT_MS = 250;
 
 const RAISING_ACTIONS = ["finish upgrade", RAISE_VERSION_ACTION];
@@ -565,7 +566,8 @@ export class ReplicatorClient implements Replicator {
     this.#requests.set(call, response);
     const timeoutMs = options.timeoutMs || this.#deps.limits.commitTimeoutMs;
     const message = buildMessage(call);
-    const cancel = this.#deps.timers.after(timeoutMs, () => {
+    const { timers, limits } = this.#deps;
+    const timeOut = (): void => {
       const within = `within ${timeoutMs / 1_000} s`;
       const isLeaderless = message.kind === "read" && this.leaderId() === null;
       response.reject(
@@ -575,6 +577,16 @@ export class ReplicatorClient implements Replicator {
             })
           : new ReplicationError(timeout, `the node did not answer ${within}`),
       );
+    };
+    // The node refuses such a read at its last tick before the default timeout. If the process was
+    // paused then, this timer is due too, and must not hide the cause.
+    const awaitsRefusal =
+      message.kind === "read" &&
+      !isLocalLevel(message.request.level) &&
+      timeoutMs === limits.commitTimeoutMs;
+    let cancel = timers.after(timeoutMs, () => {
+      if (awaitsRefusal) cancel = timers.after(EXPIRY_REPORT_MS, timeOut);
+      else timeOut();
     });
     const unsubscribe =
       options.signal &&
